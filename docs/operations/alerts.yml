@@ -12,6 +12,22 @@
 groups:
   - name: mailproof
     rules:
+      - alert: LaneLate
+        # It also covers what the three rules on notifyd_oldest_due_seconds and UrgentEmailWaits report.
+        expr: >-
+          max by (lane) (notifyd_longest_wait_seconds{lane=~"urgent|urgent-sms"}) >= 60
+          or max by (lane) (notifyd_longest_wait_seconds{lane="ticket"}) >= 120
+          or max by (lane) (notifyd_longest_wait_seconds{lane=~"transactional|sms"}) >= 300
+        labels: {severity: page}
+        annotations:
+          summary: "A message in lane {{ $labels.lane }} has waited for {{ $value }} s."
+          runbook: docs/runbooks/README.md#lanelate
+      - alert: ServiceNotReady
+        expr: max by (subject) (notifyd_not_ready) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "A readiness check about {{ $labels.subject }} has failed for a minute. The support page names the instance and the cause."
+          runbook: docs/runbooks/README.md#servicenotready
       - alert: TicketEmailsStuck
         expr: max(notifyd_oldest_due_seconds{lane="ticket"}) > 300
         for: 1m

@@ -52,7 +52,7 @@ func TestDashboardAndRulesNameWhatIsExported(t *testing.T) {
 		}
 		return exported.has("notifyd_kafka_lag_events") && exported.has("notifyd_queue_messages") && exported.has("notifyd_mails_due") &&
 			exported.has("booking_mail_events_lag") && exported.has("notifyd_provider_in_use") && exported.has("notifyd_log_reader_failing") &&
-			exported.has("booking_tickets_without_outcome")
+			exported.has("booking_tickets_without_outcome") && exported.has("notifyd_longest_wait_seconds") && exported.has("notifyd_not_ready")
 	}, time.Minute, 200*time.Millisecond)
 	confirm(t, p, 1) // requests are counted by what was asked for
 	settle(t, p)

@@ -115,6 +115,8 @@ type states struct {
 
 	stalled atomic.Bool // written under mu; read without it, because OnState may ask
 	before  State       // the state that a stall hides
+
+	latest atomic.Pointer[change] // like stalled; nil before the first report
 }
 
 // set reports st if the state or its cause changed, so an outage is logged once and not for each reconnect.
@@ -153,6 +155,7 @@ func (s *states) report(st State, cause error) {
 		return
 	}
 	s.last, s.text = st, text
+	s.latest.Store(&change{state: st, cause: cause, at: time.Now()})
 	if st == StateConnected || st == StateUnblocked {
 		s.cfg.Log.Info("amqp session", "state", string(st))
 	} else {

@@ -42,6 +42,7 @@ type Publisher struct {
 	cfg    Config
 	states *states
 	setup  *setup
+	queues queueFailures
 	// skipSetup holds for the next session only. Only Run uses it.
 	skipSetup bool
 
@@ -110,7 +111,7 @@ func (p *Publisher) open(ctx context.Context, d *dialer) (*pubSession, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := newPubSession(conn, p.cfg)
+	s := newPubSession(conn, p.cfg, &p.queues)
 	if !p.skipSetup {
 		err = p.setup.run(ctx, conn)
 	}

@@ -215,11 +215,11 @@ func awaitEmptyWindow(t *testing.T, p *Publisher) {
 func TestDestinationThatConfirmsNothingEndsTheSession(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newPubSession(nil, Config{}.withDefaults())
+		s := newPubSession(&Connection{}, Config{}.withDefaults(), &queueFailures{})
 		timer := time.NewTimer(0)
 		for range 2 {
 			require.Empty(t, s.failed)
-			lost := inflight{to: "queue", confirm: new(amqp091.DeferredConfirmation), until: time.Now().Add(s.timeout)}
+			lost := inflight{to: destination{key: "queue"}, confirm: new(amqp091.DeferredConfirmation), until: time.Now().Add(s.timeout)}
 			require.ErrorIs(t, s.settle(t.Context(), lost, timer), ErrUnconfirmed)
 			time.Sleep(time.Hour)
 		}

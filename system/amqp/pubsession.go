@@ -19,6 +19,7 @@ type pubSession struct {
 	ch      *amqp091.Channel
 	timeout time.Duration // of one confirm
 	waited  func(time.Duration)
+	queues  *queueFailures // of the publisher
 
 	chClosed chan *amqp091.Error
 	blocked  chan amqp091.Blocking
@@ -35,25 +36,31 @@ type pubSession struct {
 	mu        sync.Mutex
 	open      chan struct{} // closed while the broker takes messages
 	returns   chan amqp091.Return
-	returned  map[string]string    // correlation id → the broker's reason
-	failing   map[string]time.Time // destination → since when it has taken no message
-	abandoned []inflight           // in the window, but nobody waits for them any more
+	returned  map[string]string         // correlation id → the broker's reason
+	failing   map[destination]time.Time // since when it has taken no message
+	abandoned []inflight                // in the window, but nobody waits for them any more
 }
 
 // inflight is a message that is written and not confirmed yet.
 type inflight struct {
 	i       int    // index in the caller's slice
 	id      string // correlation id, unique in the session
-	to      string // exchange and routing key
+	to      destination
 	confirm *amqp091.DeferredConfirmation
 	until   time.Time
 }
 
-func newPubSession(conn *Connection, cfg Config) *pubSession {
+// destination is where a message is published.
+type destination struct{ exchange, key string }
+
+func (d destination) String() string { return d.exchange + " " + d.key }
+
+func newPubSession(conn *Connection, cfg Config, queues *queueFailures) *pubSession {
 	s := &pubSession{
 		conn:     conn,
 		timeout:  cfg.ConfirmTimeout,
 		waited:   cfg.OnConfirm,
+		queues:   queues,
 		writer:   make(chan struct{}, 1),
 		slots:    make(chan struct{}, window),
 		failed:   make(chan error, 1),
@@ -61,7 +68,7 @@ func newPubSession(conn *Connection, cfg Config) *pubSession {
 		dead:     make(chan struct{}),
 		open:     make(chan struct{}),
 		returned: make(map[string]string),
-		failing:  make(map[string]time.Time),
+		failing:  make(map[destination]time.Time),
 	}
 	close(s.open)
 	return s
@@ -297,7 +304,7 @@ func (s *pubSession) writeOne(m Message) (inflight, error) {
 	if err != nil {
 		return inflight{}, err
 	}
-	return inflight{id: id, to: m.Exchange + " " + m.RoutingKey, confirm: confirm, until: time.Now().Add(s.timeout)}, nil
+	return inflight{id: id, to: destination{m.Exchange, m.RoutingKey}, confirm: confirm, until: time.Now().Add(s.timeout)}, nil
 }
 
 // ownHeaders leaves out what the broker writes about dead letters. Up to
@@ -344,6 +351,7 @@ func (s *pubSession) confirmResult(f inflight) error {
 	s.release(1)
 	switch {
 	case f.confirm.Acked() && returned:
+		s.queues.refused(f.to.queue())
 		err := fmt.Errorf("%w (%s)", ErrUnroutable, words)
 		select {
 		case s.missing <- err:
@@ -359,6 +367,7 @@ func (s *pubSession) confirmResult(f inflight) error {
 		<-s.dead // follows at once, with the cause
 		return fmt.Errorf("%w: %w", ErrUnconfirmed, s.cause)
 	default:
+		s.queues.refused(f.to.queue())
 		s.notTaken(f.to, refusals)
 		return ErrRefused
 	}
@@ -382,7 +391,7 @@ const (
 //     and confirms no later one (rabbitmq-server 14589).
 //
 // Only another channel helps.
-func (s *pubSession) notTaken(to string, limit time.Duration) {
+func (s *pubSession) notTaken(to destination, limit time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	since, known := s.failing[to]
@@ -395,7 +404,8 @@ func (s *pubSession) notTaken(to string, limit time.Duration) {
 	}
 }
 
-func (s *pubSession) taken(to string) {
+func (s *pubSession) taken(to destination) {
+	s.queues.confirmed(to)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.failing, to)
@@ -430,6 +440,9 @@ func (s *pubSession) readReturns() {
 
 // abandon leaves a message in the window without a waiter.
 func (s *pubSession) abandon(f inflight) {
+	if !s.conn.blocked.Load() { // an alarm is not the fault of a queue
+		s.queues.unconfirmed(f.to.queue(), s.timeout-time.Until(f.until), s.timeout)
+	}
 	s.mu.Lock()
 	s.abandoned = append(s.abandoned, f)
 	n := len(s.abandoned)
@@ -455,6 +468,7 @@ func (s *pubSession) reap() {
 			s.release(1)
 			if f.confirm.Acked() {
 				delete(s.failing, f.to)
+				s.queues.confirmed(f.to)
 			}
 		default:
 			kept = append(kept, f)

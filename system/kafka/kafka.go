@@ -154,6 +154,9 @@ func (c *Consumer) Ready() <-chan struct{} { return c.ready }
 func (c *Consumer) Health() error {
 	if !c.joined.Load() {
 		if why := c.whyOutside.Load(); why != nil && *why != nil {
+			if c.waitingSince.Load() != 0 { // it stays outside by itself, so Kafka is not the cause
+				return fmt.Errorf("reads no events until it can handle them: %w", *why)
+			}
 			return fmt.Errorf("not a member of the Kafka group: %w", *why)
 		}
 		return errors.New("not a member of the Kafka group")

@@ -55,7 +55,7 @@ func (s *Service) handler(server *httpserver.Server, pagePool *pgxpool.Pool) htt
 	page := support.Handler(server, support.Config{
 		Program: "monolithd", ReadToken: s.cfg.SupportToken, Pool: pagePool, Delivery: s.cfg.delivery(), Operator: Operator{s}.Dead(),
 		Lanes: s.cfg.types(), Pause: func(contract.MailType) string { return s.worker.PauseReason() }, Retention: s.cfg.Retention, Log: s.log,
-		Router: s.accounts.Router, Outages: s.outages,
+		Router: s.accounts.Router, Outages: s.outages, Readiness: s.readiness,
 	})
 	mux.Handle("GET /support/", page)
 	mux.Handle("POST /support/", page)
@@ -69,8 +69,7 @@ func (s *Service) handler(server *httpserver.Server, pagePool *pgxpool.Pool) htt
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
 		defer cancel()
-		_, err := s.pool.Exec(ctx, `SELECT FROM orders LIMIT 0`)
-		s.answer(w, "ok", err)
+		s.answer(w, "ok", s.databaseHealth(ctx))
 	})
 	return mux
 }

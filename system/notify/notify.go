@@ -43,6 +43,7 @@ import (
 	"mailproof/system/internal/outage"
 	"mailproof/system/internal/pgsettings"
 	"mailproof/system/internal/purge"
+	"mailproof/system/internal/readiness"
 	"mailproof/system/internal/unsubscribe"
 	"mailproof/system/internal/wiring"
 	"mailproof/system/kafka"
@@ -77,7 +78,12 @@ func Pool(ctx context.Context, cfg config.Config) (*pgxpool.Pool, error) {
 // poolOf returns a pool of at most `most` connections. suffix is added to its
 // application_name.
 func poolOf(ctx context.Context, cfg config.Config, suffix string, most int32) (*pgxpool.Pool, error) {
-	return pgsession.Pool(ctx, cfg.DatabaseURL, "notifyd-"+cfg.Instance+suffix, most, cfg.StatementTimeout)
+	return watchedPool(ctx, cfg, suffix, most, func() {})
+}
+
+// watchedPool is poolOf with the onError of [pgsession.WatchedPool].
+func watchedPool(ctx context.Context, cfg config.Config, suffix string, most int32, onError func()) (*pgxpool.Pool, error) {
+	return pgsession.WatchedPool(ctx, cfg.DatabaseURL, "notifyd-"+cfg.Instance+suffix, most, cfg.StatementTimeout, onError)
 }
 
 // Migrate brings the database to the newest version; it waits for the database.
@@ -128,7 +134,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL
 			AND to_regclass('provider_deliveries') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('kafka_positions') AND attname = 'topic_id')
-			AND to_regclass('suppressions_rejected') IS NOT NULL AND to_regclass('log_reader') IS NOT NULL
+			AND to_regclass('suppressions_rejected') IS NOT NULL AND to_regclass('log_reader') IS NOT NULL AND to_regclass('readiness_failures') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'backup_rejected')`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
@@ -172,6 +178,8 @@ type service struct {
 	account            *worker.Account
 	accounts           *accounts.Accounts
 	outages            *outage.Watch
+	database           *readiness.Database
+	readiness          *readiness.Watch
 	smsOrigins         []smsOrigin
 	memory             *memory.Limit
 	renderer           *mail.Renderer
@@ -201,6 +209,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	s.readiness = s.shared().NewReadinessWatch(s.checks())
 	page, closePage, err := s.supportPage(ctx)
 	if err != nil {
 		return err
@@ -211,7 +220,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 			Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, SendTokens: cfg.SendTokens, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.shared().Failed, Log: log,
 		},
 		Requests: s.requests, Page: page,
-		Registry: s.metrics.Registry, Checks: s.checks(), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
+		Registry: s.metrics.Registry, Checks: adminChecks(s.readiness.Checks), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
 		Webhooks: s.sideWebhooks,
 	})
 	if err != nil {
@@ -236,6 +245,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	defer stopInner()
 	context.AfterFunc(outerCtx, stopInner) // one that fails ends all
 	context.AfterFunc(ctx, func() { log.Info("draining", "at_most", cfg.DrainTimeout.String()) })
+	outer.Go(func() error { s.readiness.Run(inner); return nil }) // also while the pipeline waits for Postgres
 	err = s.runPipeline(inner)
 	stopLast()
 	if lastErr := outer.Wait(); err == nil {
@@ -374,46 +384,23 @@ func (s *service) lanesUp() bool {
 	return true
 }
 
-func (s *service) checks() []admin.Check {
-	checks := []admin.Check{
-		{Name: "database", Ask: func(ctx context.Context) error { return s.pool.Ping(ctx) }},
-		{Name: "publisher", Ask: func(context.Context) error { return errorUnless(s.publisher.Connected(), "not connected to RabbitMQ") }},
-		{Name: "marketing publisher", Ask: func(context.Context) error {
-			return errorUnless(s.marketingPublisher.Connected(), "not connected to RabbitMQ")
-		}},
-		{Name: "bridge", Ask: func(context.Context) error { return s.bridgeConsumer.Health() }},
-	}
-	for _, l := range s.lanes {
-		checks = append(checks, admin.Check{Name: "lane " + l.mailType.Lane(), Ask: func(context.Context) error {
-			return errorUnless(l.connected(), "consumers are gone")
-		}})
-	}
-	return checks
-}
-
-func errorUnless(ok bool, why string) error {
-	if ok {
-		return nil
-	}
-	return errors.New(why)
-}
-
 func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, error) {
 	links := &unsubscribe.Links{Keys: cfg.UnsubscribeKeys(), Unsigned: cfg.UnsubscribeUnsigned}
 	renderer, err := newRenderer(cfg, links, log)
 	if err != nil {
 		return nil, err
 	}
-	pool, err := Pool(ctx, cfg)
+	database := &readiness.Database{}
+	pool, err := watchedPool(ctx, cfg, "", cfg.Pool, database.NoteRefusal)
 	if err != nil {
 		return nil, err
 	}
-	marketing, err := poolOf(ctx, cfg, " marketing", cfg.MarketingPool)
+	marketing, err := watchedPool(ctx, cfg, " marketing", cfg.MarketingPool, database.NoteRefusal)
 	if err != nil {
 		pool.Close()
 		return nil, err
 	}
-	bridgePool, err := poolOf(ctx, cfg, " bridge", bridgePoolSize)
+	bridgePool, err := watchedPool(ctx, cfg, " bridge", bridgePoolSize, database.NoteRefusal)
 	if err != nil {
 		pool.Close()
 		marketing.Close()
@@ -423,6 +410,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 		cfg: cfg, log: log, metrics: metrics.New(), pool: pool, store: delivery.New(pool, cfg.Delivery()),
 		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()), bridgePool: bridgePool, renderer: renderer,
 	}
+	s.database = database
 	s.links, links.DB = links, pool
 	// Most reports are about campaigns, so none of them gets a connection of the tickets.
 	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: marketing, Store: s.marketingStore, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout}

@@ -18,7 +18,7 @@ func (s *service) supportPage(ctx context.Context) (page func(*httpserver.Server
 	cfg := support.Config{
 		Program: "notifyd", ReadToken: s.cfg.SupportToken, Pool: pool, Delivery: s.cfg.Delivery(), Operator: s.operator(),
 		Parked: new(s.parkedOperator()), Lanes: s.laneTypes(), Pause: s.pauseReason, Router: s.accounts.Router, Retention: s.cfg.Retention, Log: s.log,
-		Outages: s.outages,
+		Outages: s.outages, Readiness: s.readiness,
 	}
 	return func(server *httpserver.Server) http.Handler { return support.Handler(server, cfg) }, pool.Close, nil
 }

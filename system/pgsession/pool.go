@@ -20,6 +20,11 @@ const connectLimit = 5 * time.Second
 // not connect yet. limit ends a statement, and a transaction that waits for anything but the
 // database (A1-08); 0 ends neither. Behind a pooler that shares sessions, the limit is that of the role.
 func Pool(ctx context.Context, url, name string, most int32, limit time.Duration) (*pgxpool.Pool, error) {
+	return WatchedPool(ctx, url, name, most, limit, func() {})
+}
+
+// WatchedPool is a [Pool] that calls onError for each error that the server sends. onError must return at once.
+func WatchedPool(ctx context.Context, url, name string, most int32, limit time.Duration, onError func()) (*pgxpool.Pool, error) {
 	c, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		return nil, errors.New("the database URL cannot be read") // pgx's error quotes it with its password
@@ -34,6 +39,11 @@ func Pool(ctx context.Context, url, name string, most int32, limit time.Duration
 	c.AfterConnect = setUnlessShared(&c.ConnConfig.Config, settings)
 	c.PrepareConn = isUsable
 	AvoidReadOnly(&c.ConnConfig.Config)
+	keepsConnection := c.ConnConfig.OnPgError
+	c.ConnConfig.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
+		onError()
+		return keepsConnection(conn, err)
+	}
 	pool, err := pgxpool.NewWithConfig(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("database pool: %w", err)

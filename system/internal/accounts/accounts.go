@@ -40,7 +40,7 @@ type Process struct {
 	Budget                   *budget.Budget // of the primary
 	Budgets                  budget.Store
 	Choice                   func(context.Context) (string, error)        // see [failover.Store.Choice]
-	LongestWait              func(context.Context) (time.Duration, error) // see [overdue.Postgres.LongestWait]
+	LongestWaits             func(context.Context) (overdue.Waits, error) // see [overdue.Postgres.LongestWaits]
 	Alerts                   *alerts.Raiser
 	Metrics                  *metrics.Set
 	Log                      *slog.Logger
@@ -90,7 +90,10 @@ func (a *Accounts) Run(ctx context.Context) {
 	for _, b := range a.budgets {
 		running.Go(func() { b.Run(ctx, a.process.Alerts, a.process.Metrics) })
 	}
-	watch := overdue.Watch{LongestWait: a.process.LongestWait, Incident: a.process.Budget.Incident, Raise: a.process.Alerts.Raise}
+	watch := overdue.Watch{
+		LongestWaits: a.process.LongestWaits, Incident: a.process.Budget.SharedIncident, Raise: a.process.Alerts.Raise,
+		Metrics: a.process.Metrics, Log: a.process.Log,
+	}
 	running.Go(func() { watch.Run(ctx) })
 	running.Go(func() { a.Standby.Run(ctx) })
 	a.Router.Run(ctx)

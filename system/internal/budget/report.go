@@ -140,6 +140,16 @@ func (b *Budget) Incident(ctx context.Context, problem, subject string, gap time
 	return in.Subject, strconv.FormatInt(in.Since.Milliseconds(), 10)
 }
 
+// SharedIncident is [Budget.Incident] for a caller that asks again after an error. It never returns an occurrence that
+// only this process knows, which would become a second alert.
+func (b *Budget) SharedIncident(ctx context.Context, problem, subject string, gap time.Duration) (occurrence string, err error) {
+	in, err := b.shareIncident(ctx, problem, subject, gap)
+	if err != nil {
+		return "", err
+	}
+	return strconv.FormatInt(in.Since.Milliseconds(), 10), nil
+}
+
 func (in incident) continued(now instant, subject string, gap time.Duration) incident {
 	if now > in.Last+gap {
 		in.Subject, in.Since = subject, now

@@ -13,6 +13,7 @@ import (
 	"mailproof/system/internal/budget"
 	"mailproof/system/internal/outage"
 	"mailproof/system/internal/overdue"
+	"mailproof/system/internal/readiness"
 	"mailproof/system/notify/alerts"
 )
 
@@ -25,9 +26,31 @@ type overview struct {
 	Lanes    []lane
 	Alerts   []accountAlert
 	Outage   *outage.Outage // nil: there is none
-	Late     []string       // names of lanes
-	Provider string         // why the choice of provider needs attention
-	Calm     bool           // nothing needs a person
+	NotReady []readiness.Failure
+	Late     []string // names of lanes
+	Provider string   // why the choice of provider needs attention
+	Calm     bool     // nothing needs a person
+}
+
+// Headline names what keeps messages from being sent.
+func (o overview) Headline() string {
+	if o.Calm {
+		return "Nothing needs a person"
+	}
+	var problems []string
+	for _, f := range o.NotReady {
+		problems = append(problems, f.Summary())
+	}
+	if o.Outage != nil {
+		problems = append(problems, "Emails are not being sent")
+	}
+	if len(o.Late) > 0 {
+		problems = append(problems, strings.Join(o.Late, " and ")+" are late")
+	}
+	if len(problems) == 0 {
+		return "Needs a person"
+	}
+	return "Needs a person: " + strings.Join(problems, ". ")
 }
 
 // pile is what waits for a decision.
@@ -36,7 +59,8 @@ type pile struct{ Link, Title, Text, Tone, Count string }
 type lane struct {
 	Name, Pause string
 	delivery.Counts
-	Later int64
+	Later       int64
+	LongestWait time.Duration // 0: nothing waits
 }
 
 type accountAlert struct {
@@ -60,11 +84,6 @@ var (
 		contract.TicketConfirmation: "Confirmations", contract.Marketing: "Marketing", contract.Transactional: "Transactional emails",
 		contract.Urgent: "Urgent emails", contract.TextMessage: "SMS", contract.UrgentTextMessage: "Urgent SMS",
 	}
-	// lateAfter has the limits of the shipped alert rules. Marketing has none, because a campaign waits for its rate.
-	lateAfter = map[contract.MailType]time.Duration{
-		contract.TicketConfirmation: 5 * time.Minute, contract.Transactional: 5 * time.Minute, contract.TextMessage: 5 * time.Minute,
-		contract.Urgent: overdue.Limit, contract.UrgentTextMessage: time.Minute,
-	}
 	accountAlerts = map[alerts.Kind]string{
 		alerts.SenderRejected:        "The provider rejected the account",
 		alerts.MailServerUnavailable: "The mail server was unavailable",
@@ -75,6 +94,7 @@ var (
 		alerts.ProviderForced:        "The primary provider was forced",
 		alerts.BackupFailed:          "The backup provider failed",
 		alerts.UrgentWaiting:         "An urgent email waited for a minute",
+		alerts.LaneLate:              "A message waited for too long",
 		alerts.InstanceCutOff:        "An instance could not reach the provider",
 		alerts.RelayRejectsAll:       "The mail server calls every address bad",
 		alerts.EventsDeleted:         "Kafka deleted or lost events before they were read",
@@ -92,6 +112,10 @@ func (p *page) overview(ctx context.Context) (screen, error) {
 	}
 	if err == nil {
 		err = p.addOutage(ctx, &o)
+	}
+	if err == nil {
+		o.NotReady, err = p.Readiness.Current(ctx, p.db)
+		o.Calm = o.Calm && len(o.NotReady) == 0
 	}
 	if err == nil {
 		o.Alerts, err = collect[accountAlert](ctx, p.db, sqlAccountAlerts, slices.Collect(maps.Keys(accountAlerts)), pageSize)
@@ -142,19 +166,22 @@ func (p *page) addLanes(ctx context.Context, o *overview) error {
 	if err != nil {
 		return err
 	}
+	waits, err := overdue.Postgres{DB: p.db}.LongestWaits(ctx)
+	if err != nil {
+		return err
+	}
 	for _, t := range p.Lanes {
 		counts := all[t]
-		l := lane{Name: laneNames[t], Pause: p.Pause(t), Counts: counts, Later: counts.Waiting - counts.Due}
-		o.Lanes, o.Calm = append(o.Lanes, l), o.Calm && l.Pause == ""
-		waited := l.OldestDue
-		if t == contract.Urgent { // also for a reply, and between attempts that cost it nothing
-			waited, err = overdue.Postgres{DB: p.db}.LongestWait(ctx)
-			if err != nil {
-				return err
-			}
+		l := lane{Name: laneNames[t], Pause: p.Pause(t), Counts: counts, Later: counts.Waiting - counts.Due, LongestWait: waits[t]}
+		if t == contract.Marketing {
+			l.LongestWait = counts.OldestDue
 		}
-		if limit, ok := lateAfter[t]; ok && waited > limit {
-			o.Late, o.Calm = append(o.Late, l.Name), false
+		o.Lanes, o.Calm = append(o.Lanes, l), o.Calm && l.Pause == ""
+	}
+	for _, l := range overdue.Lanes() { // also one that this process lacks: no other one may have it
+		if l.IsLate(waits) {
+			o.Late = append(o.Late, laneNames[l.Type])
+			o.Calm = false
 		}
 	}
 	return nil

@@ -13,7 +13,6 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/explaintest"
-	"mailproof/system/internal/overdue"
 	"mailproof/system/internal/search"
 	"mailproof/system/pgsession"
 )
@@ -85,8 +84,6 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	e.Explain("parked", sqlParked, 0, pageSize+1, "")
 	e.Explain("parked", sqlParked, 0, pageSize+1, "b1")
 	e.Explain("account_alerts", sqlAccountAlerts, []string{"sender-rejected", "sms-cap"}, pageSize)
-	_, err = overdue.Postgres{DB: e}.LongestWait(t.Context())
-	require.NoError(t, err)
 	e.Explain("lock", sqlLock, "ticket:7")
 	e.Explain("state", sqlState, "ticket:7")
 	e.Check(func(statement string) int64 {

@@ -28,6 +28,7 @@ import (
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/outage"
+	"mailproof/system/internal/readiness"
 	"mailproof/system/internal/search"
 	"mailproof/system/internal/story"
 	"mailproof/system/notify/dlq"
@@ -56,6 +57,7 @@ type Config struct {
 	Pause     func(contract.MailType) string
 	Router    *failover.Router // nil: there is no backup
 	Outages   *outage.Watch
+	Readiness *readiness.Watch
 	Retention time.Duration
 	Log       *slog.Logger
 }

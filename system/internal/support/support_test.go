@@ -25,6 +25,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/outage"
+	"mailproof/system/internal/readiness"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/metrics"
 	"mailproof/system/notify/migrations"
@@ -88,7 +89,7 @@ func newSite(t *testing.T, changes ...func(*Config, *httpserver.Config)) site {
 	log := slog.New(slog.DiscardHandler)
 	cfg := Config{
 		Program: "notifyd", ReadToken: readToken, Pool: pool, Delivery: deliveryConfig, Retention: 192 * time.Hour, Log: log,
-		Lanes: contract.MailTypes(), Pause: func(contract.MailType) string { return "" }, Outages: &outage.Watch{},
+		Lanes: contract.MailTypes(), Pause: func(contract.MailType) string { return "" }, Outages: &outage.Watch{}, Readiness: &readiness.Watch{Instance: "notifyd-1"},
 		Operator: dlq.Operator{Attempts: 3, Syncer: dlq.Syncer{
 			Queue: noBroker{}, Messages: wakeup.Publisher{Broker: noBroker{}, Log: log, Count: metrics.New()}, Log: log, Timeout: time.Minute,
 		}},

@@ -107,7 +107,7 @@ func (p Process) NewAccounts(further ...failover.Login) *accounts.Accounts {
 	return accounts.New(accounts.Process{
 		Name: p.processName(), From: p.envelopeFrom(), SendDeadline: p.SendDeadline, DotTimeout: p.DotTimeout,
 		Budget: p.Budget, Budgets: budget.Postgres{Pool: p.Pool}, Choice: failover.Store{DB: p.Pool}.Choice, BackupAfter: p.BackupAfter,
-		LongestWait: overdue.Postgres{DB: p.Pool}.LongestWait, Alerts: p.Alerts, Metrics: p.Metrics, Log: p.Log,
+		LongestWaits: overdue.Postgres{DB: p.Pool}.LongestWaits, Alerts: p.Alerts, Metrics: p.Metrics, Log: p.Log,
 	}, p.logins(further)...)
 }
 

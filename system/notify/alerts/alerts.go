@@ -5,8 +5,9 @@
 // raising the same one again, after a crash or by the sweeper, changes nothing:
 // the row is the record of it, and only the call that makes the row logs and
 // posts. [Raiser.Raise] returns nil only when the row is committed. The webhook
-// is best effort: what it misses is in the table. [MailUnknown] is the exception: while
-// it waits for the reader of Postfix's log, the email's own row is its record.
+// is best effort: what it misses is in the table. There are two exceptions. While [MailUnknown]
+// waits for the reader of Postfix's log, the email's own row is its record. [NotReady] is
+// posted without a row while Postgres cannot store one.
 //
 // It must not import the parts that raise alerts.
 package alerts
@@ -71,6 +72,10 @@ const (
 	RelayRejectsAll Kind = "relay-rejects-all"
 	// LogReaderFailing: for a minute, no reader of Postfix's log has both run and found the recent emails.
 	LogReaderFailing Kind = "log-reader-failing"
+	// LaneLate: a ticket has waited for two minutes, an urgent SMS for one, or another requested message for five.
+	LaneLate Kind = "lane-late"
+	// NotReady: a check of /readyz has failed for a minute.
+	NotReady Kind = "not-ready"
 )
 
 func Kinds() []string {
@@ -79,7 +84,7 @@ func Kinds() []string {
 		MailDead, MailUnknown, MailExpired, EventParked, MessageUndecodable, MessageFailed, TaskPanicked, QueueConflict, EventDead,
 		CampaignFailing,
 		SenderRejected, MailServerUnavailable, ProviderLimit, SMSFailed, SMSCap, ProviderFailover, ProviderForced, BackupFailed, UrgentWaiting,
-		MailOutage, InstanceCutOff, EventsDeleted, RelayRejectsAll, LogReaderFailing,
+		MailOutage, InstanceCutOff, EventsDeleted, RelayRejectsAll, LogReaderFailing, LaneLate, NotReady,
 	} {
 		out = append(out, string(k))
 	}
@@ -140,7 +145,7 @@ func New(table Table, log *slog.Logger, count Counter, url string) *Raiser {
 	r := &Raiser{table: table, log: log, count: count}
 	if url != "" {
 		r.hook = &webhook{
-			url: url, log: log, queue: make(chan Alert, 256),
+			url: url, log: log, queue: make(chan queued, 256),
 			client: &http.Client{Timeout: 5 * time.Second},
 		}
 	}
@@ -222,23 +227,55 @@ func (r *Raiser) announce(a Alert) {
 	r.log.Error("alert", "kind", string(a.Kind), a.Kind.subject(), a.Subject, logging.EventID, a.EventID,
 		logging.Attempts, a.Attempts, "detail", a.Detail)
 	if r.hook != nil && !a.Quiet {
-		r.hook.offer(a)
+		r.hook.offer(queued{Alert: a})
 	}
 }
+
+// PostUnstored logs and posts an alert that the table could not store. Raise it later with Quiet, for the record.
+func (r *Raiser) PostUnstored(a Alert) {
+	a = a.storable()
+	r.log.Error("alert not stored", "kind", string(a.Kind), a.Kind.subject(), a.Subject, "detail", a.Detail)
+	if r.hook != nil {
+		r.hook.offer(queued{Alert: a})
+	}
+}
+
+// maxPosts is how often an alert that emails have stopped is posted at most. With repostBackoff that spans 20 minutes.
+const maxPosts = 10
+
+var repostBackoff = retry.Backoff{First: 5 * time.Second, Max: 5 * time.Minute}
+
+// queued is an alert on its way to the webhook.
+type queued struct {
+	Alert
+	failures int
+}
+
+// isReposted: these alerts are few, and nothing else may tell a person that emails have stopped.
+func (k Kind) isReposted() bool { return k == NotReady || k == LaneLate || k == UrgentWaiting }
 
 type webhook struct {
 	url    string
 	client *http.Client
 	log    *slog.Logger
-	queue  chan Alert
+	queue  chan queued
 }
 
 // offer never waits: a webhook that hangs must not hold a worker.
-func (w *webhook) offer(a Alert) {
+func (w *webhook) offer(a queued) {
 	select {
 	case w.queue <- a:
 	default:
-		w.log.Warn("alert webhook too slow, alert stored but not posted", "kind", string(a.Kind), a.Kind.subject(), a.Subject)
+		w.log.Warn("alert webhook too slow, alert not posted", "kind", string(a.Kind), a.Kind.subject(), a.Subject)
+		w.repost(a)
+	}
+}
+
+// repost queues an alert again after a pause, so that it holds up no other.
+func (w *webhook) repost(a queued) {
+	a.failures++
+	if a.Kind.isReposted() && a.failures < maxPosts {
+		time.AfterFunc(repostBackoff.Step(a.failures), func() { w.offer(a) })
 	}
 }
 
@@ -248,8 +285,9 @@ func (w *webhook) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case a := <-w.queue:
-			if err := retry.Safely(func() error { return w.post(ctx, a) }); err != nil && ctx.Err() == nil {
-				w.log.Warn("alert webhook failed, alert stored but not posted", "kind", string(a.Kind), a.Kind.subject(), a.Subject, "error", err)
+			if err := retry.Safely(func() error { return w.post(ctx, a.Alert) }); err != nil && ctx.Err() == nil {
+				w.log.Warn("alert webhook failed, alert not posted", "kind", string(a.Kind), a.Kind.subject(), a.Subject, "error", err)
+				w.repost(a)
 			}
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -152,4 +154,42 @@ func TestRaiseNeverWaitsForTheWebhook(t *testing.T) {
 		require.NoError(t, r.Raise(t.Context(), a))
 	}
 	require.Len(t, tab.rows, 1000)
+}
+
+// downWebhook fails so many posts, and notes the kind of each that it takes.
+type downWebhook struct {
+	fails, posts int
+	got          []string
+}
+
+func (w *downWebhook) RoundTrip(req *http.Request) (*http.Response, error) {
+	w.posts++
+	if w.posts <= w.fails {
+		return nil, errors.New("connection refused")
+	}
+	var body struct{ Kind string }
+	err := json.NewDecoder(req.Body).Decode(&body)
+	w.got = append(w.got, body.Kind)
+	return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody}, err
+}
+
+func TestOnlyAlertsThatEmailsHaveStoppedArePostedAgain(t *testing.T) {
+	run := func(fails int, raise func(*Raiser)) *downWebhook {
+		hook := &downWebhook{fails: fails}
+		synctest.Test(t, func(t *testing.T) {
+			r := New(&table{rows: map[string]string{}}, slog.New(slog.DiscardHandler), counts{}, "http://webhook.test")
+			r.hook.client.Transport = hook
+			raise(r)
+			ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
+			defer cancel()
+			require.NoError(t, r.Run(ctx))
+		})
+		return hook
+	}
+	raise := func(r *Raiser) {
+		r.PostUnstored(Alert{Kind: NotReady, Subject: "Postgres"})
+		require.NoError(t, r.Raise(t.Context(), dead, Alert{Kind: LaneLate, Subject: "ticket"}))
+	}
+	require.ElementsMatch(t, []string{"not-ready", "lane-late"}, run(7, raise).got)
+	require.Equal(t, 1+2*maxPosts, run(1000, raise).posts)
 }

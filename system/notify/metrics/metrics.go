@@ -116,6 +116,8 @@ func New() *Set {
 	} {
 		s.sampled[name] = s.gauge(name, "sampled: "+help, "lane")
 	}
+	s.sampled[LongestWait] = s.gauge(LongestWait, "sampled: the longest wait of a message, whatever its cause, without retry delays after clear failures; not for marketing", "lane")
+	s.sampled[NotReady] = s.gauge(NotReady, "1 while a check of /readyz has failed for a minute: Postgres, RabbitMQ, events", "subject")
 	s.sampled[ParkedEvents] = s.gauge(ParkedEvents, "sampled: parked events that wait for a decision")
 	s.sampled[QueueMessages] = s.gauge(QueueMessages, "sampled: messages that wait for a consumer; prefetched ones are not counted, and one in q.notify.campaign covers up to 250 emails", "queue")
 	s.sampled[QueueConsumers] = s.gauge(QueueConsumers, "sampled: consumers of a queue, of all processes", "queue")
@@ -226,6 +228,8 @@ const (
 	MailsWaiting    = "mails_waiting"
 	MailsDue        = "mails_due"
 	OldestDue       = "oldest_due_seconds"
+	LongestWait     = "longest_wait_seconds"
+	NotReady        = "not_ready"
 	MailsSending    = "mails_sending"
 	LeasesExpired   = "leases_expired"
 	MailsUnknown    = "mails_unknown"

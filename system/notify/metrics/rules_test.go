@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -83,7 +84,21 @@ func claimsOfUpTo30s(lease string) series {
 
 const withoutOutcome = "booking_tickets_without_outcome"
 
+func longestWait(lane string) string {
+	return fmt.Sprintf("notifyd_longest_wait_seconds{lane=%q}", lane)
+}
+
 var ruleCases = map[string][]ruleCase{
+	"LaneLate": slices.Concat(
+		gaugeCases(59, 60, 0, longestWait("urgent"), longestWait("urgent-sms")),
+		gaugeCases(119, 120, 0, longestWait("ticket")),
+		gaugeCases(299, 300, 0, longestWait("transactional"), longestWait("sms")),
+		[]ruleCase{{"it ends with the wait", series{longestWait("ticket"): "0+60x5 0x5"}, []int{2, 5}, []int{1, 6}}},
+	),
+	"ServiceNotReady": {
+		{"one of two instances", series{`notifyd_not_ready{instance="1"}`: "0x9", `notifyd_not_ready{instance="2"}`: "0x2 1x2 0x3"}, []int{3, 5}, []int{2, 6}},
+	},
+
 	"TicketEmailsStuck":    gaugeCases(300, 301, 1, `notifyd_oldest_due_seconds{lane="ticket"}`),
 	"UrgentMessagesStuck":  gaugeCases(60, 61, 0, `notifyd_oldest_due_seconds{lane="urgent"}`),
 	"MessagesStuck":        gaugeCases(300, 301, 1, `notifyd_oldest_due_seconds{lane="sms"}`),

@@ -112,7 +112,7 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	p.account = worker.NewAccount(p.budget)
 	p.accounts = accounts.New(accounts.Process{
 		Name: fmt.Sprint("process", n+1), From: from, SendDeadline: w.sendDeadline, DotTimeout: w.dotTimeout, BackupAfter: w.backupAfter,
-		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWait: p.store.longestWait,
+		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWaits: p.store.longestWaits,
 		Alerts: p.alerts, Metrics: count, Log: quiet,
 	}, logins...)
 	w.running.Go(func() { p.budget.Run(ctx, p.alerts, count) })

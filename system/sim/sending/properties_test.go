@@ -212,6 +212,9 @@ const alertAfter = time.Minute + 15*sec
 // checkSeen leaves out an email that waits for its own retry delay.
 func (j *judgement) checkSeen(e *email) {
 	at := e.requested + alertAfter
+	if slices.ContainsFunc(e.attempts, func(a *attempt) bool { return a.to <= at && j.counts(a) }) {
+		at += j.retryDelay(1) // it is no part of the wait
+	}
 	open := at < j.end && (!e.status().Settled() || e.changed > at)
 	unanswered := slices.ContainsFunc(e.attempts, func(a *attempt) bool { return a.from <= at-maxWait && a.to > at })
 	failed := slices.ContainsFunc(e.attempts, func(a *attempt) bool { return a.to <= at && j.counts(a) })

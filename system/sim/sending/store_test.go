@@ -12,6 +12,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/rowmodel"
 	"mailproof/system/internal/budget"
+	"mailproof/system/internal/overdue"
 )
 
 // email is a customer's email: its row, and what the servers saw of it. world.mu guards it.
@@ -31,6 +32,9 @@ type email struct {
 	rendered   []byte
 	lastError  string
 	lostClaims int // of monolithd
+
+	uncounted   time.Duration // the retry delays after its clear failures
+	delayCounts bool          // its last failure was no clear one
 }
 
 func (e *email) status() delivery.Status { return delivery.Status(rowmodel.Names[e.row.Status]) }
@@ -177,11 +181,16 @@ func (s store) failOver(_ context.Context, id uuid.UUID, token int64, provider, 
 func (s store) outcome(id uuid.UUID, r delivery.Refusal, transition func(rowmodel.Row) (rowmodel.Row, bool)) (out delivery.Outcome, _ error) {
 	s.statement(func() {
 		e := s.w.read(s.w.byID[id])
-		row, ok := transition(e.row.Row)
+		claimed := e.row.Row
+		row, ok := transition(claimed)
 		out.Applied = s.w.apply(e, row, ok)
 		if ok && e.row.Status == rowmodel.Failed {
 			out.Wait = cmp.Or(r.RetryAfter, s.w.retryDelay(int(e.row.Attempts)))
 			e.due = s.w.now() + out.Wait
+			e.delayCounts = row.Attempts != claimed.Attempts || row.Unsettled == claimed.Unsettled
+			if !e.delayCounts {
+				e.uncounted += out.Wait
+			}
 		}
 		e.lastError = cmp.Or(r.Err, e.lastError)
 		out.Row = s.w.rowOf(e)
@@ -262,13 +271,14 @@ func (s store) choice(context.Context) (choice string, _ error) {
 	return choice, nil
 }
 
-// longestWait is the statement of package overdue.
-func (s store) longestWait(context.Context) (longest time.Duration, _ error) {
+// longestWaits is the statement of package overdue.
+func (s store) longestWaits(context.Context) (overdue.Waits, error) {
+	longest := overdue.Waits{}
 	s.statement(func() {
 		for _, e := range s.w.emails {
-			waits := e.row.Status.Waiting() && (e.row.Attempts == 0 || e.due <= s.w.now())
-			if e.mailType == contract.Urgent && (waits || e.row.Status == rowmodel.Sending) {
-				longest = max(longest, s.w.now()-e.requested)
+			waits := e.row.Status.Waiting() && (e.delayCounts || e.due <= s.w.now())
+			if waits || e.row.Status == rowmodel.Sending {
+				longest[e.mailType] = max(longest[e.mailType], s.w.now()-e.requested-e.uncounted)
 			}
 		}
 	})
