@@ -1,9 +1,15 @@
 package monolith
 
 import (
+	"encoding/json"
+	"io"
 	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 )
 
@@ -25,4 +31,48 @@ func TestNotReadyWhilePostgresRefusesOrders(t *testing.T) {
 	s.exec(`DROP TRIGGER disk_full ON orders`)
 	s.eventually("it is ready", func() bool { return readiness() == http.StatusOK })
 	require.Zero(t, one[int](s, `SELECT count(*) FROM orders`), "the check leaves nothing behind")
+}
+
+func TestLongAReadOnlyDatabaseReachesTheWebhookAndThePage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a minute")
+	}
+	t.Parallel()
+	var posts atomic.Int64
+	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var alert struct{ Kind, Subject string }
+		if json.NewDecoder(r.Body).Decode(&alert) == nil && alert.Kind == "not-ready" && alert.Subject == "Postgres" {
+			posts.Add(1)
+		}
+	}))
+	defer webhook.Close()
+	s := startShop(t, map[string]string{"ALERT_WEBHOOK": webhook.URL})
+	pageSays := func(text string) func() bool {
+		return func() bool {
+			resp, err := http.Get(s.url + "/support/")
+			require.NoError(t, err)
+			defer resp.Body.Close()
+			page, err := io.ReadAll(resp.Body)
+			require.NoError(t, err)
+			return strings.Contains(string(page), text)
+		}
+	}
+	operator, err := pgx.Connect(t.Context(), s.db)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, operator.Close(t.Context())) }()
+	setReadOnly := func(value string) {
+		_, err := operator.Exec(t.Context(), `ALTER DATABASE `+pgx.Identifier{operator.Config().Database}.Sanitize()+` SET default_transaction_read_only = `+value)
+		require.NoError(t, err)
+		s.pool.Reset()
+	}
+
+	setReadOnly("on")
+	s.eventually("the webhook has the alert", func() bool { return posts.Load() > 0 })
+	s.eventually("the headline says so", pageSays("<h1>Needs a person: monolithd-1 cannot use Postgres"))
+
+	setReadOnly("off")
+	s.eventually("the page is calm", pageSays("<h1>Nothing needs a person"))
+	s.eventually("the alert is stored", func() bool { return one[int](s, `SELECT count(*) FROM alerts WHERE kind = 'not-ready'`) == 1 })
+	s.stop()
+	require.EqualValues(t, 1, posts.Load())
 }
