@@ -53,7 +53,12 @@ type inflight struct {
 // destination is where a message is published.
 type destination struct{ exchange, key string }
 
-func (d destination) String() string { return d.exchange + " " + d.key }
+func (d destination) String() string {
+	if queue := d.queue(); queue != "" {
+		return "queue " + queue
+	}
+	return d.exchange + " " + d.key
+}
 
 func newPubSession(conn *Connection, cfg Config, queues *queueFailures) *pubSession {
 	s := &pubSession{
