@@ -187,7 +187,7 @@ func (s store) outcome(id uuid.UUID, r delivery.Refusal, transition func(rowmode
 		if ok && e.row.Status == rowmodel.Failed {
 			out.Wait = cmp.Or(r.RetryAfter, s.w.retryDelay(int(e.row.Attempts)))
 			e.due = s.w.now() + out.Wait
-			e.delayCounts = row.Attempts != claimed.Attempts || row.Unsettled == claimed.Unsettled
+			e.delayCounts = row.Attempts != claimed.Attempts || row.Unresolved == claimed.Unresolved
 			if !e.delayCounts {
 				e.uncounted += out.Wait
 			}
