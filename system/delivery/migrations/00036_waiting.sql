@@ -46,11 +46,11 @@ CREATE TABLE IF NOT EXISTS readiness_failures (
 );
 
 -- notifications_waiting has the postponed rows too, but among the reminders that are not due. An email that is
--- accepted at once never enters this index.
+-- accepted at once never enters this index. The CASE keeps the planner from taking the other index instead.
 -- CONCURRENTLY, so that running processes go on writing. An interrupted build leaves an invalid index.
 DROP INDEX CONCURRENTLY IF EXISTS notifications_tried;
 CREATE INDEX CONCURRENTLY notifications_tried ON notifications (type)
-    WHERE status IN ('PENDING', 'FAILED') AND (status = 'FAILED' OR token > 0) AND type <> 'MARKETING';
+    WHERE CASE WHEN status = 'PENDING' AND token > 0 THEN 'FAILED' ELSE status END = 'FAILED' AND type <> 'MARKETING';
 
 -- +goose Down
 DROP INDEX CONCURRENTLY notifications_tried;

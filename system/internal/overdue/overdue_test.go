@@ -204,23 +204,34 @@ func TestAReplayRestartsTheWait(t *testing.T) {
 // "make plans" runs this with a million reminders.
 func TestNoStatementScansTheTable(t *testing.T) {
 	t.Parallel()
+	explainLook(t, explaintest.Rows(t, 50_000), "", true)
+	explainLook(t, 20_000, ", with statistics from before the reminders", false)
+}
+
+func explainLook(t *testing.T, rows int, variant string, analyzeAgain bool) {
+	t.Helper()
 	const backlog, postponed = 5000, 20
-	rows := explaintest.Rows(t, 50_000)
 	s := newShop(t)
+	s.exec(`ALTER TABLE notifications SET (autovacuum_enabled = off)`)
 	const insert = `
 INSERT INTO notifications (id, dedupe_key, booking_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit,
   token, created_at, send_after, next_attempt_at)
 SELECT gen_random_uuid(), $1 || i, $1 || i, $1 || i, (ARRAY['TRANSACTIONAL', 'SMS', 'TICKET_CONFIRMATION'])[i % 3 + 1], 'EMAIL', 'a@example.test', '{}',
   $3, 1, 4, ($3 = 'FAILED')::integer, now() - interval '1 h', now() + $4::interval + i * $5::interval, now() + $6::interval + i * $5::interval
 FROM generate_series(1, $2) AS i`
+	s.exec(insert, "cancelled", backlog, "CANCELLED", -step, time.Duration(0), -step)
+	s.exec(`ANALYZE`)
 	s.exec(insert, "reminder", rows, "PENDING", time.Hour, time.Second, time.Hour)
 	s.exec(insert, "due", backlog, "PENDING", -step, time.Duration(0), -step)
 	s.exec(insert, "throttled", postponed, "FAILED", -2*step, time.Duration(0), 2*time.Hour)
-	s.exec(`ANALYZE`)
+	if analyzeAgain {
+		s.exec(`ANALYZE`)
+	}
 	tx, err := s.db.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
 	e := explaintest.New(t, tx, "internal/overdue", rows)
+	e.Suffix(variant)
 
 	waits, err := Postgres{e}.LongestWaits(t.Context())
 	require.NoError(t, err)

@@ -29,8 +29,9 @@ const (
 	untried = `n.type = lane.type AND n.status IN ('PENDING', 'FAILED') AND coalesce(n.status = 'PENDING' AND n.token = 0, false)
       AND ` + unexpired
 
-	// tried has the conditions of the index notifications_tried.
-	tried = `n.type = lane.type AND n.status IN ('PENDING', 'FAILED') AND (n.status = 'FAILED' OR n.token > 0) AND n.type <> 'MARKETING'`
+	// tried rows are FAILED, or PENDING again. These are the conditions of the index notifications_tried.
+	tried = `n.type = lane.type AND CASE WHEN n.status = 'PENDING' AND n.token > 0 THEN 'FAILED' ELSE n.status END = 'FAILED'
+      AND n.type <> 'MARKETING'`
 
 	inRetryDelay = `(coalesce(n.next_attempt_at > ` + clock + `, false) AND NOT coalesce(n.delay_counts, n.attempts = 0 OR n.unsettled > 0))`
 
