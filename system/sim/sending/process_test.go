@@ -122,7 +122,7 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	p.accounts = accounts.New(accounts.Process{
 		Name: fmt.Sprint("process", n+1), From: from,
 		SendDeadline: w.configured.sendDeadline, DotTimeout: w.configured.dotTimeout, BackupAfter: w.configured.backupAfter,
-		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWait: p.store.longestWait,
+		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWaits: p.store.longestWaits,
 		Alerts: p.alerts, Metrics: count, Log: quiet,
 	}, logins...)
 	w.running.Go(func() { p.budget.Run(ctx, p.alerts, count) })
