@@ -49,6 +49,8 @@ var claimBriefly = strings.Replace(sqlClaim, "WHERE ", "WHERE set_config('lock_t
 // claim any more: expired, DEAD, cancelled with its campaign, or UNKNOWN after its
 // lease.
 //
+// The caller must keep to [DotWindow], as after every other kind of claim.
+//
 // claimID is new for each claim. After an error the row may be claimed all the same:
 // repeat the call with the same id to get it.
 func (s *Store) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error) {
@@ -227,10 +229,14 @@ func (s *Store) lookAtClaim(ctx context.Context, id, claimID uuid.UUID) (answer 
 		return answer, true, nil
 	case "wait":
 		answer.Wait = wait
+		if s.mayAwaitEvidence(row, wait) {
+			answer.Wait = min(wait, s.evidencePoll())
+		}
 		return answer, wait > 0, nil
 	case "own":
 		if wait > 0 && !row.CancelAsked && !row.LateAccepted {
-			answer.Row, answer.LeaseLeft = &row, wait
+			answer.Row = &row
+			answer.LeaseLeft = min(wait, s.cfg.Lease) // an extension would take back what await_evidence has added
 			return answer, true, nil
 		}
 	}

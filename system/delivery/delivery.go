@@ -144,7 +144,7 @@ type Config struct {
 	// MarketingProvider is what a claim records for a marketing email: see [Row.Provider].
 	MarketingProvider string
 	// ProviderWebhook says that an email provider reports the emails that it accepts. After an unknown outcome,
-	// at-least-once then waits at least for the second retry delay, as it does beside a healthy reader of Postfix's log.
+	// at-least-once then waits at least for the second retry delay, as it does beside a running reader of Postfix's log.
 	ProviderWebhook bool
 }
 

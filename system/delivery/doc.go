@@ -6,7 +6,7 @@
 // # The table
 //
 // W is a waiting row: PENDING, or FAILED after an attempt that failed. Each line is
-// one statement in sql.go and one transition of package rowmodel, and carries the same
+// one statement in sql.go or evidence.go and one transition of package rowmodel, and carries the same
 // name in both.
 //
 //	statement        from, guard                                          to
@@ -39,6 +39,10 @@
 //	replay           DEAD, no cancel request                              PENDING; limit = attempts + N; token kept
 //	found            UNKNOWN                                              SENT
 //	proven_absent    UNKNOWN, the token that the proof covers             CANCELLED if requested, else PENDING; unsettled 0, limit ≥ attempts + 1
+//	absent_failed    FAILED, covered                                      PENDING; unsettled 0
+//	absent_sending   SENDING, covered, dot window over                    PENDING; unsettled 0
+//	await_evidence   FAILED or SENDING, unsettled > 0, at-least-once,     unchanged; its retry or the end of its lease
+//	                 viable, not urgent                                   is put off, by five minutes at most
 //	ask_again        UNKNOWN, own token, idempotent, key alive, viable    PENDING; limit ≥ attempts + 1; unsettled kept
 //	discard          UNKNOWN                                              marked, and never PENDING again; not in rowmodel
 //	send_again       SENT, EXPIRED or UNKNOWN, no cancellation            (its row stays) a PENDING row under "<key>:resend:<n>"
@@ -69,6 +73,10 @@
 //	resendable  the type's policy is idempotent or at-least-once
 //	takeover    lease over, resendable, not postponed
 //	own token   the row's token is the one that the claim gave
+//	covered     no transition since the proof of absence, unsettled > 0, attempts < limit,
+//	            no cancel request, no late 250 flagged, no attempt at another provider
+//	dot window  the claim was made by a worker that keeps to [DotWindow], and so by no
+//	over        earlier release, and that time has passed since the last transition
 //
 // A cancellation names a booking up to a generation, or a request, whatever rows they have or get. It is
 // held from when it is received (package holds), and then stored. The function cancellation_of
@@ -82,7 +90,7 @@
 //
 // # What it guarantees
 //
-// For a row whose workers check their lease before the final dot: at most one copy under
+// For a row whose workers check their lease and [DotWindow] before the final dot: at most one copy under
 // at-most-once; at most one for each key that the mail server deduplicates; at most one more than
 // there are unresolved attempts under at-least-once. No attempt starts while an earlier one is on
 // record as accepted. No attempt starts after a cancellation is on record. SENT means a copy

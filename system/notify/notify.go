@@ -129,7 +129,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('provider_deliveries') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('kafka_positions') AND attname = 'topic_id')
 			AND to_regclass('suppressions_rejected') IS NOT NULL AND to_regclass('log_reader') IS NOT NULL
-			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'backup_rejected')`).Scan(&ok)
+			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'dot_token')`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
 		}
@@ -425,7 +425,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	}
 	s.links, links.DB = links, pool
 	// Most reports are about campaigns, so none of them gets a connection of the tickets.
-	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: marketing, Store: s.marketingStore, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout}
+	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: marketing, Store: s.marketingStore, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout, Retention: cfg.Retention}
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.metrics.StartWebhooks(s.laneNames(), append(webhook.Results(), bounce.Unreadable), webhook.Events())

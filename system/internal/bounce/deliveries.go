@@ -47,7 +47,13 @@ func (h handler) recordDeliveries(ctx context.Context, reports []report) error {
 			h.count(slog.LevelDebug, webhook.Ignored, "delivery ignored: it quotes no stored email")
 			continue
 		}
-		if r.kind == feedback.Accepted && !r.maySettle(row) {
+		if r.kind == feedback.Accepted && feedback.MayPredate(r.date, row.CreatedAt, s.Retention) {
+			h.count(slog.LevelWarn, webhook.Ignored, feedback.IgnoredForItsDate, logging.DedupeKey, row.DedupeKey, "date", r.date, "created_at", row.CreatedAt)
+			continue
+		}
+		// A row that is settled passes, so that the acceptance is counted as known or as a conflict.
+		awaitsFirstCopy := row.Status.Waiting() && row.Unresolved == 0
+		if r.kind == feedback.Accepted && awaitsFirstCopy {
 			h.count(slog.LevelDebug, webhook.Ignored, "acceptance ignored: it is about no unresolved attempt", logging.DedupeKey, row.DedupeKey)
 			continue
 		}
@@ -73,11 +79,4 @@ func (h handler) recordDeliveries(ctx context.Context, reports []report) error {
 		}
 	}
 	return nil
-}
-
-// maySettle reports that an acceptance can be about an attempt of the row. A row that is settled passes, so that the
-// acceptance is counted as known or as a conflict.
-func (r report) maySettle(row delivery.Row) bool {
-	awaitsFirstCopy := row.Status.Waiting() && row.Unresolved == 0
-	return !awaitsFirstCopy && !feedback.MayPredate(r.date, row.CreatedAt)
 }

@@ -30,6 +30,8 @@ type Service struct {
 	Log      *slog.Logger
 	Timeout  time.Duration // of the statements of one report
 	Relays   suppressions.Relays
+	// Retention is how long a finished row is kept, and so its key.
+	Retention time.Duration
 
 	secret atomic.Pointer[secret]
 }

@@ -29,10 +29,14 @@ type Line struct {
 // Consumer takes the lines in order. Its error ends the reading.
 type Consumer func(Line) error
 
-// Read passes on the lines of a stream until the stream ends.
+// Read passes on the lines of a stream until the stream ends. The stream may be compressed with gzip or bzip2.
 func Read(stream io.Reader, consume Consumer) error {
+	text, err := decompressed(stream)
+	if err != nil {
+		return err
+	}
 	lines := &splitter{consume: consume}
-	if err := lines.readAll(stream); err != nil {
+	if err := lines.readAll(text); err != nil {
 		return err
 	}
 	return lines.flush()

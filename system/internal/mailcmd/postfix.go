@@ -20,8 +20,9 @@ import (
 const postfixHelp = `Ask the mail provider now; $program does it regularly. Safe to repeat.
 
 With --postfix-log, read Postfix's log instead, and decide emails as its lines come. An email that Postfix accepted
-becomes SENT, also while it waits for a retry. With --complete, an UNKNOWN email that Postfix provably never accepted
-is sent again. Any doubt leaves an email UNKNOWN, and the output says why.
+becomes SENT, also while it waits for a retry. That retry is put off, by five minutes at most, while the log may still show
+the email. With --complete, an email that Postfix provably never accepted is sent again at once. Any doubt leaves an
+UNKNOWN email as it is, and the output says why. The log may be compressed with gzip or bzip2.
 
 With --follow, the command keeps running. It reads the rotated files first, follows the file through rotations, and
 stores a heartbeat, so that $program alerts if the command stops or finds no emails. See docs/runbooks/reconcile-unknown.md.`

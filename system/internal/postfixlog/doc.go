@@ -2,7 +2,8 @@
 //
 // line.go and date.go parse a line, window.go groups the lines into sessions and transactions, and session.go says
 // what became of a transaction. acceptance.go and proof.go say what became of an email, causes.go words the doubts,
-// and resolver.go changes the email's row. reader.go drives them, and heartbeat.go tells the services that it does.
+// and resolver.go changes the email's row. wait.go puts off a retry while the log may still show the email.
+// reader.go drives them, and heartbeat.go tells the services that it does.
 //
 // An email is accepted if a transaction has its signed Message-ID, and either qmgr has logged that queue id, or the
 // command counts at the end of the session leave no other explanation. A Message-ID alone proves nothing, because
@@ -10,13 +11,15 @@
 // The transaction must also be too recent to belong to an older email with the same key: see [prover.isRecent].
 //
 // The arrival of a sent email is the transaction that has its Message-ID, the queue id of its 250, and a "client="
-// line. An UNKNOWN email is absent if all of this holds:
+// line. An UNKNOWN, FAILED or SENDING email is absent if all of this holds:
 //
 //  1. The log has the arrivals of the last email that became SENT before its first claim, and of the first SENT email
-//     that was claimed after it became UNKNOWN. Postfix logs "client=" before its 354, and no worker writes the final
-//     dot after its lease. So each attempt that can have delivered began between those two, whatever the log's clock says.
+//     that was claimed after its row's last change, or for a SENDING row [delivery.DotWindow] after that. Postfix logs
+//     "client=" before its 354, and a worker that gets the 354 any later writes no final dot unless it has changed the
+//     row. So each attempt that can deliver began between those two, whatever the log's clock says.
 //  2. Each transaction between them is provably another email's, or was aborted or rejected. Each transaction with
-//     the email's own Message-ID was aborted or rejected, wherever it is.
+//     the email's own Message-ID was aborted or rejected, wherever it is. An open transaction is a doubt however old it is,
+//     because its worker may be paused between its last check and its dot.
 //  3. Nothing shows that lines may be missing there: the log has every email that became SENT meanwhile, no session
 //     counts more emails than the log shows, Postfix was not restarted, and no rotation has left a gap.
 //

@@ -2,6 +2,7 @@ package postfixlog
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -21,6 +22,12 @@ type line struct {
 
 var startsWithTime = regexp.MustCompile(`^(\w{3} +\d+ |\d{4}-\d\d-\d\dT)\d\d:\d\d:\d\d`)
 
+// daemons are the programs of Postfix whose lines can quote a client. What follows their tag is never a second prefix.
+var daemons = []string{
+	"smtpd", "cleanup", "qmgr", "oqmgr", "smtp", "lmtp", "local", "virtual", "pipe", "error", "discard", "master", "postfix-script",
+	"anvil", "bounce", "dnsblog", "pickup", "postscreen", "spawn", "tlsproxy", "trivial-rewrite", "verify",
+}
+
 // parseLine takes the tag from before the first colon and space, because clients choose parts of the text after it.
 func parseLine(raw string) (line, bool) {
 	head, text, _ := strings.Cut(raw, ": ")
@@ -30,10 +37,11 @@ func parseLine(raw string) (line, bool) {
 	if !hasPID || strings.ContainsAny(l.prefix, `="`) {
 		return line{}, false
 	}
-	if !strings.Contains(program, "/") && startsWithTime.MatchString(text) {
+	l.daemon = program[strings.LastIndexByte(program, '/')+1:]
+	isPostfix := strings.Contains(program, "/") && slices.Contains(daemons, l.daemon)
+	if !isPostfix && startsWithTime.MatchString(text) {
 		return parseLine(text) // a container's output, which the journal has given a second prefix
 	}
-	l.daemon = program[strings.LastIndexByte(program, '/')+1:]
 	word := l.prefix[strings.LastIndexByte(l.prefix, ' ')+1:]
 	if strings.ContainsFunc(word, unicode.IsLetter) && !strings.Contains(word, ":") {
 		l.host = word

@@ -55,9 +55,6 @@ type Config struct {
 	windowSize int // for tests
 }
 
-var errNoPostfix = errors.New(`no line is Postfix's, such as "Jan 02 13:09:07 mx postfix/smtpd[170]: connect from …": ` +
-	`the log must be plain text, so pass a compressed one through zcat`)
-
 // source passes on the lines of a log until the log or ctx ends.
 type source func(context.Context, logtail.Consumer) error
 
@@ -104,6 +101,7 @@ func (r *resolver) read(ctx context.Context, log source) error {
 	next := time.NewTimer(interval)
 	defer next.Stop()
 	read, readBeforeRound := 0, 0
+	firstLine := ""
 	for {
 		select {
 		case <-ctx.Done():
@@ -117,12 +115,13 @@ func (r *resolver) read(ctx context.Context, log source) error {
 			next.Reset(interval)
 		case l, isOpen := <-lines:
 			if !isOpen {
-				return r.finish(ctx, read, <-ended)
+				return r.finish(ctx, firstLine, <-ended)
 			}
 			r.window.add(l)
 			read++
+			firstLine = cmp.Or(firstLine, l.Text)
 			if read == linesBeforeWarning && r.window.recognized == 0 {
-				r.Log.Warn("log not understood so far", "lines", read, "error", errNoPostfix)
+				r.Log.Warn("log not understood so far", "lines", read, "error", errFormat(firstLine))
 			}
 			if r.window.isFull() {
 				r.isCaughtUp = false
@@ -135,12 +134,12 @@ func (r *resolver) read(ctx context.Context, log source) error {
 	}
 }
 
-func (r *resolver) finish(ctx context.Context, read int, readErr error) error {
+func (r *resolver) finish(ctx context.Context, firstLine string, readErr error) error {
 	if readErr != nil {
 		return fmt.Errorf("read the log: %w", readErr)
 	}
-	if read > 0 && r.window.recognized == 0 {
-		return errNoPostfix
+	if firstLine != "" && r.window.recognized == 0 {
+		return errFormat(firstLine)
 	}
 	r.isCaughtUp = true
 	return r.awaitRound(ctx, atEnd)

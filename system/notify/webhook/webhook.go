@@ -119,6 +119,9 @@ type Config struct {
 	Now func() time.Time
 	// Timeout bounds the statements of one request.
 	Timeout time.Duration
+	// Retention is how long a finished row is kept. An acceptance counts although it is dated up to five minutes before its
+	// row, or half the retention if that is less.
+	Retention time.Duration
 }
 
 // Handler answers the provider's requests.
@@ -357,7 +360,8 @@ func (h *Handler) apply(ctx context.Context, key string, e event) (delivery.Row,
 		return row, Ignored, nil
 	}
 	isAcceptance := e.Type == "email.sent" || e.Type == "email.delivery_delayed"
-	if isAcceptance && feedback.MayPredate(e.CreatedAt, row.CreatedAt) {
+	if isAcceptance && feedback.MayPredate(e.CreatedAt, row.CreatedAt, h.cfg.Retention) {
+		h.cfg.Log.Warn(feedback.IgnoredForItsDate, logging.DedupeKey, key, "date", e.CreatedAt, "created_at", row.CreatedAt)
 		return row, Ignored, nil
 	}
 	// First, and whatever the state of the row: a complaint may come after it was deleted.

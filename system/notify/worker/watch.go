@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/retry"
@@ -13,6 +15,11 @@ import (
 
 // lookAgainAfter is the delay of the successor message that replaces a delivery whose reply is overdue.
 const lookAgainAfter = 10 * time.Second
+
+// keepAliveEvery is the time between two extensions of the lease while an email waits for a slow server before its
+// final dot. Postfix logs no transaction until it has accepted a recipient, so without a change of the row the log
+// reader would take the worker for dead.
+const keepAliveEvery = delivery.DotWindow * 2 / 3
 
 // watch supervises an attempt during the dialogue with a provider: it extends the lease, and carries out the
 // scheduler's commands. Most attempts end before the watch does anything.
@@ -26,6 +33,8 @@ type watch struct {
 	watching context.Context
 	end      context.CancelFunc
 	extender *time.Timer
+	// isPastDot is set when only the final dot is left to write.
+	isPastDot atomic.Bool
 
 	mu         sync.Mutex
 	background sync.WaitGroup
@@ -37,18 +46,32 @@ func (w *Worker) newWatch(ctx context.Context, c *claimed) *watch {
 	a := &watch{w: w, c: c, heldUntil: c.held.until}
 	a.sending, a.cancel = context.WithCancelCause(ctx)
 	a.watching, a.end = context.WithCancel(ctx)
-	interval := c.held.until.Sub(c.held.since) / 3
-	a.extender = time.AfterFunc(interval, func() {
-		a.inBackground(func() {
-			for w.extend(a.watching, c) {
-				a.noteExtension(c.held)
-				if retry.Sleep(a.watching, interval) != nil {
-					return
-				}
-			}
-		})
+	afterDot := c.held.until.Sub(c.held.since) / 3
+	beforeDot := afterDot
+	if c.row.Channel == contract.Email {
+		beforeDot = min(afterDot, keepAliveEvery)
+	}
+	a.extender = time.AfterFunc(beforeDot, func() {
+		a.inBackground(func() { a.keepLease(beforeDot, afterDot) })
 	})
 	return a
+}
+
+// keepLease extends the lease at one interval before the final dot, and at a longer one after it. It is called when
+// the shorter interval has passed for the first time.
+func (a *watch) keepLease(beforeDot, afterDot time.Duration) {
+	for {
+		if a.isPastDot.Load() && retry.Sleep(a.watching, afterDot-beforeDot) != nil {
+			return
+		}
+		if !a.w.extend(a.watching, a.c) {
+			return
+		}
+		a.noteExtension(a.c.held)
+		if retry.Sleep(a.watching, beforeDot) != nil {
+			return
+		}
+	}
 }
 
 func (a *watch) noteExtension(lease held) {
