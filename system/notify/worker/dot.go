@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
