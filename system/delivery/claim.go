@@ -235,8 +235,10 @@ func (s *Store) lookAtClaim(ctx context.Context, id, claimID uuid.UUID) (answer 
 		return answer, wait > 0, nil
 	case "own":
 		if wait > 0 && !row.CancelAsked && !row.LateAccepted {
-			answer.Row = &row
-			answer.LeaseLeft = min(wait, s.cfg.Lease) // an extension would take back what await_evidence has added
+			answer.Row, answer.LeaseLeft = &row, wait
+			if s.mayAwaitEvidence(row, wait) { // an extension would take back what await_evidence has added
+				answer.LeaseLeft = min(wait, s.cfg.Lease)
+			}
 			return answer, true, nil
 		}
 	}

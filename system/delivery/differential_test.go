@@ -88,6 +88,10 @@ func compareWithTheModel(t *testing.T, stride int) {
 				compared += compare(t, s, m, e, states, before)
 			})
 		}
+		t.Run(string(policy)+"/await_evidence", func(t *testing.T) {
+			restoreTable(t, pool, s)
+			compareAwaitEvidence(t, s, m, states, before)
+		})
 	}
 	t.Logf("%d pairs of state and statement compared in %s", compared, time.Since(begin).Round(time.Millisecond))
 }
@@ -117,6 +121,22 @@ func compare(t *testing.T, s *Store, m rowmodel.Model, e diffEvent, states []row
 		require.Equal(t, intent(was), intent(row), "%s under %s on %+v: what the email is", e.name, m.Policy, state)
 	}
 	return len(states)
+}
+
+// compareAwaitEvidence is apart from the other events, because await_evidence is no transition. It leaves a retry
+// alone that is far ahead.
+func compareAwaitEvidence(t *testing.T, s *Store, m rowmodel.Model, states []rowmodel.Row, before []Row) {
+	_, err := s.db.Exec(t.Context(), `UPDATE notifications SET changed_at = now()`)
+	require.NoError(t, err)
+	held := ids(must(s.AwaitEvidence(t.Context(), ids(before)))(t))
+	after := diffRows(t, s)
+	for i, state := range states {
+		want, waits := m.AwaitEvidence(state)
+		isNear := state.Due || state.Over
+		require.Equal(t, waits && isNear, slices.Contains(held, before[i].ID), "%+v", state)
+		require.Equal(t, want, abstract(after[before[i].ID], state), "%+v", state)
+		require.Equal(t, before[i].Version, after[before[i].ID].Version, "%+v", state)
+	}
 }
 
 // runAll gives each row the event once, and says for which it applied.
@@ -369,10 +389,58 @@ func diffEvents() []diffEvent {
 		{name: "claim and what it brings to an end", run: claimCall, model: claimModel},
 	}
 	events = append(events, batchEvents()...)
+	events = append(events, earlyAbsenceEvents()...)
 	for _, token := range []uint8{diffToken - 1, diffToken} {
 		events = append(events, settleEvents(token)...)
 	}
 	return append(events, cancelEvents()...)
+}
+
+// earlyAbsenceEvents are proofs of absence for each variation of what only their statements ask for.
+func earlyAbsenceEvents() (events []diffEvent) {
+	models := map[Status]func(rowmodel.Model, rowmodel.Timed) (rowmodel.Timed, bool){
+		Failed: rowmodel.Model.AbsentFailed, Sending: rowmodel.Model.AbsentSending,
+	}
+	for status, model := range models {
+		for name, facts := range map[string]rowmodel.Timed{
+			"":                              {DotToken: diffToken, Quiet: true},
+			" after a change":               {DotToken: diffToken, Quiet: true, Changed: true},
+			" within the dot window":        {DotToken: diffToken},
+			" after an old release's claim": {DotToken: diffToken - 1, Quiet: true},
+		} {
+			run := func(ctx context.Context, s *Store, r Row) (bool, error) {
+				return proveEarly(ctx, s, r, status, facts)
+			}
+			events = append(events, diffEvent{name: "absent " + string(status) + name, run: run, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) {
+				timed := facts
+				timed.Row = r
+				to, ok := model(m, timed)
+				return to.Row, ok
+			}})
+		}
+	}
+	return events
+}
+
+// proveEarly gives the row these facts for the time of one proof of absence.
+func proveEarly(ctx context.Context, s *Store, r Row, status Status, facts rowmodel.Timed) (bool, error) {
+	const setFacts = `UPDATE notifications SET dot_token = $2, changed_at = $3 WHERE id = $1`
+	changed := r.ChangedAt.Add(time.Hour)
+	if facts.Quiet {
+		changed = r.ChangedAt.Add(-DotWindow)
+	}
+	if _, err := s.db.Exec(ctx, setFacts, r.ID, facts.DotToken, changed); err != nil {
+		return false, err
+	}
+	version := r.Version
+	if facts.Changed {
+		version--
+	}
+	out, err := s.AbsentBeforeRetry(ctx, r.ID, status, version)
+	if err == nil && !out.Applied {
+		_, err = s.db.Exec(ctx, setFacts, r.ID, nil, r.ChangedAt)
+	}
+	return out.Applied, err
 }
 
 func batchEvents() []diffEvent {

@@ -163,6 +163,9 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.Discard(ctx, r.unknown))(t)
 	must(s.Found(ctx, r.unknown, "p"))(t)
 	must(s.ProvenAbsent(ctx, r.sending, 77))(t)
+	must(s.AbsentBeforeRetry(ctx, r.failed, Failed, 77))(t)
+	must(s.AbsentBeforeRetry(ctx, r.sending, Sending, 77))(t)
+	must(s.AwaitEvidence(ctx, []uuid.UUID{r.failed, r.sending}))(t)
 	must(s.AskAgain(ctx, r.sending, 77, time.Hour))(t)
 	must(s.GiveUp(ctx, r.failed, "no sender"))(t)
 	must(s.OverdueIn(ctx, contract.TicketConfirmation, time.Minute, 1_000_000))(t) // more than there are, so that leases are asked for too

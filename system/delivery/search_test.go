@@ -51,6 +51,8 @@ type worker struct {
 	state  workerState
 	serial uint8 // which attempt, counted by the observer; 1 is the first
 	token  uint8 // what the claim returned
+	prompt bool  // it keeps to the dot window; modelled only beside the log reader
+	late   bool  // its dot window has passed, and it has not extended its lease since
 }
 
 // world is one state of everything. The fields after serial are the
@@ -69,6 +71,8 @@ type world struct {
 	letter   uint8 // death whose letter the sweeper has published and not marked
 	lettered uint8 // newest death that has a letter
 
+	reader readerFacts
+
 	told      bool // the store was told of a 250
 	cancelled bool // a cancel is on record
 	aborted   bool // a 5xx ended the email
@@ -82,15 +86,17 @@ func bit(serial uint8) uint8 { return 1 << serial }
 
 // flags are variations of the world, searched one by one.
 type flags struct {
-	dedup    bool // the server drops a second copy
-	noCheck  bool // the sender does not check its lease before the dot
-	noProof  bool // the reconciler takes "not found so far" for absent
-	campaign bool // the campaign may be stopped
-	suppress bool // the address may be suppressed, and that may be lifted
-	expiry   bool // the email may expire
-	sms      bool // the channel has no sender
-	held     bool // a cancellation may be held, and then stored or discarded
-	later    bool // the email may be postponed
+	dedup     bool // the server drops a second copy
+	noCheck   bool // the sender does not check its lease before the dot
+	noProof   bool // the reconciler takes "not found so far" for absent
+	campaign  bool // the campaign may be stopped
+	suppress  bool // the address may be suppressed, and that may be lifted
+	expiry    bool // the email may expire
+	sms       bool // the channel has no sender
+	held      bool // a cancellation may be held, and then stored or discarded
+	later     bool // the email may be postponed
+	logReader bool // a log reader ends and prolongs waits, beside workers of this release and of an earlier one
+	noWindow  bool // a worker of this release ignores the dot window
 }
 
 // search explores one model.
@@ -189,8 +195,13 @@ func less(a, b worker) bool {
 
 // mayDot: the worker is about to send and knows of no reason not to.
 func (s *search) mayDot(w world, k worker) bool {
+	if k.late && !s.noWindow {
+		return false
+	}
 	return withinLease(w, k) || s.noCheck && k.state == claimed
 }
+
+func mayStillDot(w world, k worker) bool { return withinLease(w, k) && !k.late }
 
 func withinLease(w world, k worker) bool {
 	return k.state == claimed && w.leases&bit(k.serial) == 0
@@ -257,6 +268,9 @@ func (s *search) steps(w world, out []step) []step {
 	out = s.reconcilerSteps(w, out)
 	for i := range w.workers {
 		out = s.workerSteps(w, i, out)
+	}
+	if s.logReader {
+		out = s.logReaderSteps(w, out)
 	}
 	return out
 }
@@ -438,7 +452,7 @@ func (s *search) reconcilerSteps(w world, out []step) []step {
 	}
 	// The proof trusts that nobody sends past his lease: it looks at the end of
 	// the lease, since it cannot look at the workers.
-	proven := w.stored == 0 && w.processing == 0 && !withinLease(w, w.workers[0]) && !withinLease(w, w.workers[1])
+	proven := w.stored == 0 && w.processing == 0 && !mayStillDot(w, w.workers[0]) && !mayStillDot(w, w.workers[1])
 	if w.row.Status == rowmodel.Unknown && w.proof == 0 && (proven || s.noProof && w.stored == 0) {
 		c := w
 		c.proof = w.row.Token + 1
@@ -469,6 +483,7 @@ func (s *search) workerSteps(w world, i int, out []step) []step {
 		c := w
 		c.row = r
 		c.leases &^= bit(k.serial)
+		c.workers[i].late = false
 		out = append(out, step{name: "extend", serial: k.serial, to: c})
 	}
 	switch k.state {
@@ -649,6 +664,7 @@ func TestLongSearchFindsNoViolation(t *testing.T) {
 	for _, name := range []string{
 		"insert", "claim", "extend", "accepted", "accepted_late", "transient", "transient (free)", "permanent", "ambiguous",
 		"lease_over", "cancel", "cancel_campaign", "expire", "give_up", "replay", "found", "proven_absent", "ask_again", "stamp_dlq",
+		"absent_failed", "absent_sending", "await_evidence", "claim (by an earlier release)",
 		"lease passes", "worker: crashes", "worker: dot", "server: stored, nobody listens",
 	} {
 		require.NotZero(t, steps[name], "no state was reached by %q", name)
@@ -676,6 +692,8 @@ func worlds() []namedWorld {
 		{"hold, email that may expire", AtMostOnce, flags{expiry: true}},
 		{"resend, cancellation that may be held", AtLeastOnce, flags{held: true}},
 		{"resend, email that may be postponed", AtLeastOnce, flags{later: true}},
+		{"resend, beside the log reader", AtLeastOnce, flags{logReader: true}},
+		{"hold, beside the log reader", AtMostOnce, flags{logReader: true}},
 		{"a channel without a sender", AtLeastOnce, flags{sms: true, expiry: true}},
 	}
 }
@@ -683,6 +701,7 @@ func worlds() []namedWorld {
 // sender and reconciler are guards that stand outside the row.
 const (
 	gSenderCheck rowmodel.Guard = "sender: checks its lease before the dot"
+	gDotWindow   rowmodel.Guard = "sender: extends its lease before a late dot"
 	gReconciler  rowmodel.Guard = "reconciler: absent only as proof"
 )
 
@@ -770,6 +789,12 @@ func removals() []removal {
 		one(rowmodel.MarkDLQVersion, AtMostOnce, "invisible"),
 
 		{[]rowmodel.Guard{gSenderCheck}, AtMostOnce, flags{noCheck: true}, "untrue"},
+		{[]rowmodel.Guard{gDotWindow}, AtMostOnce, flags{logReader: true, noWindow: true}, "untrue"},
+		{[]rowmodel.Guard{rowmodel.EarlyUnchanged}, AtMostOnce, flags{logReader: true}, "untrue"},
+		{[]rowmodel.Guard{rowmodel.EarlyDotToken}, AtMostOnce, flags{logReader: true}, "untrue"},
+		{[]rowmodel.Guard{rowmodel.EarlyQuiet}, AtMostOnce, flags{logReader: true}, "untrue"},
+		{[]rowmodel.Guard{rowmodel.EarlyLimit}, AtMostOnce, flags{logReader: true}, "stuck: PENDING"},
+		{[]rowmodel.Guard{rowmodel.EarlyCancel}, AtMostOnce, flags{logReader: true}, "stuck: PENDING"},
 		{[]rowmodel.Guard{gReconciler}, AtMostOnce, flags{noProof: true}, "untrue"},
 
 		// Two of the table's guards stand behind another one; each pair

@@ -148,3 +148,18 @@ func TestAcceptanceCountsOnlyForItsInstallation(t *testing.T) {
 		require.Equal(t, "UNKNOWN", f.outcome(m), e.fields)
 	}
 }
+
+func TestAcceptanceCountsAlthoughTheClocksDiffer(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.Retention = 192 * time.Hour
+	for i, e := range acceptances {
+		m := f.createdAt(f.loseReply(f.sending(fmt.Sprint("guest", i))), 6*time.Minute)
+		require.Equal(t, http.StatusOK, e.post(f, m, e.fields, testToken))
+		require.Equal(t, "UNKNOWN", f.status(m), e.fields)
+		require.Equal(t, i+1, strings.Count(f.seen.text(), `"level":"WARN","msg":"acceptance ignored`), e.fields)
+
+		require.Equal(t, http.StatusOK, e.post(f, f.createdAt(m, 5*time.Minute), e.fields, testToken))
+		require.Equal(t, "SENT", f.status(m), e.fields)
+	}
+}

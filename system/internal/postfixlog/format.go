@@ -26,12 +26,12 @@ func errFormat(first string) error {
 	isControl := func(r rune) bool { return unicode.IsControl(r) && r != '\t' && r != '\x1b' }
 	start := strings.ToValidUTF8(first[:min(len(first), 16)], "\x00")
 	if strings.ContainsFunc(start[:min(len(start), 16-utf8.UTFMax)], isControl) {
-		return fmt.Errorf("%w: the input is not text, so decompress it first. %s", errNoPostfix, works)
+		return fmt.Errorf("%w. %s. The input is not text: decompress it first", errNoPostfix, works)
 	}
 	format := ""
 	if strings.HasPrefix(first, "{") {
-		format = "JSON, which the reader cannot read: "
+		format = ", which is JSON"
 	}
 	quote := logging.Plain(anyAddress.ReplaceAllString(first, "***"), maxQuote)
-	return fmt.Errorf("%w: the first line is %s%q. %s", errNoPostfix, format, quote, works)
+	return fmt.Errorf("%w. %s. The first line is %q%s", errNoPostfix, works, quote, format)
 }

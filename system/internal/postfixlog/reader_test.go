@@ -334,7 +334,7 @@ func TestAnOpenInputIsDecidedAfterAnOutageOfPostgres(t *testing.T) {
 func TestBadInputIsNamedOrSkipped(t *testing.T) {
 	t.Parallel()
 	s := newShop(t).incident()
-	require.ErrorIs(t, Run(t.Context(), s.Config, strings.NewReader("\x1f\x8b\x08")), errNoPostfix)
+	require.ErrorIs(t, Run(t.Context(), s.Config, strings.NewReader("\xfd7zXZ\x00")), errNoPostfix)
 	require.ErrorIs(t, Run(t.Context(), s.Config, iotest.ErrReader(syscall.EISDIR)), syscall.EISDIR)
 	s.read(strings.Repeat("x", 1<<20) + "\n" + strings.ReplaceAll(textOf(s.lines), "\n", "\r\n"))
 	s.requireStates(delivery.Sent, delivery.Pending)

@@ -481,7 +481,7 @@ func TestLeaseIsCheckedRightBeforeTheDot(t *testing.T) {
 		dots  int
 		steps []string
 	}{
-		"in time":         {44 * time.Second, 0, 1, []string{"claim", "store mail", sending, "accepted", "ack"}},
+		"in time":         {44 * time.Second, 0, 1, []string{"claim", "store mail", sending, "extend", "accepted", "ack"}},
 		"at its very end": {45 * time.Second, 0, 0, []string{"claim", "store mail", sending, "transient", "ack"}},
 		"the lease counts from before the claim was asked": {40 * time.Second, 6 * time.Second, 0, []string{"claim", "store mail", sending, "transient", "ack"}},
 		"long past it": {time.Hour, 0, 0, []string{"claim", "store mail", sending, "transient", "ack"}},
