@@ -7,13 +7,15 @@ import (
 	"strings"
 )
 
-// TicketP95 is a latency that a check has compared with a limit. Both are in milliseconds.
+// TicketP95 is a latency that a check has compared with a limit. Its times are in milliseconds.
 type TicketP95 struct {
 	Tickets int `json:"tickets"`
 	// Only says which tickets count, such as "that no fault touched". It is empty if all count that were not cancelled.
 	Only  string  `json:"only,omitempty"`
 	P95   float64 `json:"p95_ms"` // -1: too many tickets never arrived
 	Limit float64 `json:"limit_ms"`
+	// Slowest is the longest latency, and has no limit. It is -1 if a ticket never arrived, and 0 if it was not recorded.
+	Slowest float64 `json:"slowest_ms,omitempty"`
 }
 
 // share is how much of its limit the p95 has used.
@@ -70,6 +72,24 @@ func (s Summary) Assertions() []Assertion {
 		tickets += " of " + s.variant(*sc)
 	}
 	return append(all, Assertion{"p95 of " + tickets, milliseconds(sc.P95.P95), "below " + milliseconds(sc.P95.Limit), sc.P95.share() < 1})
+}
+
+// slowestTicket is a sentence about the variants that time all tickets, or "" if there is none.
+func (s Summary) slowestTicket() string {
+	slowest := 0.0
+	for _, sc := range s.Scenarios {
+		if !sc.limitsAllTickets() {
+			continue
+		}
+		if sc.P95.Slowest < 0 {
+			return "The slowest timed ticket never arrived."
+		}
+		slowest = max(slowest, sc.P95.Slowest)
+	}
+	if slowest == 0 {
+		return ""
+	}
+	return "The slowest timed ticket took " + milliseconds(slowest) + "."
 }
 
 // leadingP95 returns the variant whose p95 the assertions show, or nil. A p95 that missed its limit comes first, then

@@ -61,3 +61,17 @@ func TestTheAssertionsShowTheSlowestP95(t *testing.T) {
 	}
 	require.Equal(t, "900 ms", s.Assertions()[3].Value)
 }
+
+func TestTheSlowestTimedTicketIsAFigureAndNoAssertion(t *testing.T) {
+	for slowest, want := range map[float64]string{61_000: "took " + milliseconds(61_000), -1: "never arrived"} {
+		s := Summary{Scenarios: []Scenario{
+			{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &TicketP95{Tickets: 9, P95: 700, Limit: 5000, Slowest: slowest}},
+			{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &TicketP95{Tickets: 9, P95: 900, Limit: 5000, Slowest: 4000}},
+		}}
+		require.Contains(t, s.Conclusion(), "The slowest timed ticket "+want+".")
+		for _, a := range s.Assertions() {
+			require.True(t, a.Met, a.Name)
+		}
+	}
+	require.Empty(t, Summary{Scenarios: []Scenario{{P95: &TicketP95{Tickets: 9, P95: 700, Limit: 5000}}}}.slowestTicket(), "a summary of an earlier release")
+}

@@ -26,6 +26,9 @@ func (s Summary) Conclusion() []string {
 	if log, ok := s.postfixLog(); ok {
 		sentences = append(sentences, log.sentence())
 	}
+	if text := s.slowestTicket(); text != "" {
+		sentences = append(sentences, text)
+	}
 	if sc := s.slowestFlood(); sc.Flood != nil && s.leadingP95() == nil {
 		sentences = append(sentences, floodSentence(sc))
 	}

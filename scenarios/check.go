@@ -52,6 +52,7 @@ func scenarioChecks() []check {
 		{reportsAreRecorded, "On every route, a provider's report that got 2xx is in the database: a delivery, a bounce, a complaint or a failed SMS.", checkReportsRecorded},
 		{bouncesSuppress, "After a hard bounce or a complaint, no later campaign goes to the address. It goes to everybody else, also after a soft bounce.", checkOnlyBadAddressesSuppressed},
 		{"expired-lease-sends-nothing", "A worker that was resumed after another had delivered its email closes the session without the dot: one copy is stored after that session began.", checkExpiredLease},
+		{takenRowGetsNoDot, "A worker that was resumed within its lease, after the log reader had taken its row, closes the session without the dot: the email has one copy.", checkTakenRowGetsNoDot},
 		{"parked-and-alerted", "Each malformed event has one alert, which names its place in the topic. Each malformed message is a dead letter.", checkMalformedEvents},
 		{eventsAreAlerted, "Each event that is malformed or too old has an alert.", checkEventsAreAlerted},
 		{rateIsLimited, "No notifyd sends marketing faster than its rate limit allows, in any stretch of time (M6-17).", checkRateIsLimited},

@@ -85,6 +85,10 @@ func (c *checking) assertP95(l *loadgen.Latency, limit time.Duration, only strin
 	if p95 := l.Quantile(0.95); p95 != loadgen.Never {
 		c.runner.p95.P95 = loadgen.Milliseconds(p95)
 	}
+	c.runner.p95.Slowest = -1
+	if slowest := l.Quantile(1); slowest != loadgen.Never {
+		c.runner.p95.Slowest = loadgen.Milliseconds(slowest)
+	}
 }
 
 // checkOthersStayFast measures the tickets during each fault that delays the emails of some recipients

@@ -337,6 +337,7 @@ func All(d Draw) []Scenario {
 		withSMS(smtpRejectsAll(d), 12, failsAlwaysNumber),
 		smtpRefusesConnections(),
 		expiredLease(),
+		pausedAfterClaim(),
 		cancelRaces(),
 		withSMS(permanentErrors(), 10, invalidNumber, optedOutNumber, failsOnceNumber, failsAlwaysNumber, acceptedNumber),
 		mailServerDown(),

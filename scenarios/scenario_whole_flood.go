@@ -88,7 +88,7 @@ func drawWholeFloodCustomers(t *rapid.T) *generatedCustomers {
 }
 
 // drawWholeFloodFaults aims at the sends of 6 to 10 tickets, out of at least 300. A ticket that meets a kill or a lost
-// reply may wait for a retry or a lease, and so takes longer than the limit by design.
+// reply waits for the log reader, a retry or a lease, and so may take longer than the limit by design.
 func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []Scheduled {
 	// Throughout the campaign, the mail server stores some emails and hangs up without a reply.
 	share := float64(rapid.IntRange(2, 5).Draw(t, "lost replies in a thousand")) / 1000

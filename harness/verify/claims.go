@@ -25,6 +25,10 @@ var failuresHaveACause = rule{
 					if e.failureCause(m, c) == "" {
 						e.reportFailure(m, c, r)
 					}
+				case stPending: // on a busy machine, a worker can stand still for long enough to be taken for dead
+					if e.isEarlyAbsence(c.settled) && e.failureCause(m, c) == "" {
+						r.missed(e, c.At, c.end, m.Key, "%s, and nothing from outside had stopped its worker", e.describe(c))
+					}
 				}
 			}
 		})

@@ -14,7 +14,7 @@ const retrySlack = 50 * time.Millisecond
 
 var retryDiscipline = rule{
 	name:           "retry-discipline",
-	statement:      "After a temporary failure, an email waits for its retry delay, unless it tries the other provider. After an unknown outcome under at-least-once, it may wait for the second delay, if a log reader or a webhook can report it meanwhile. After a permanent failure, it gets no further attempt. No email gets more attempts than configured. A reply about the rate or the account is neither kind of failure.",
+	statement:      "After a temporary failure, an email waits for its retry delay, unless it tries the other provider. After an unknown outcome under at-least-once, it may wait for the second delay, if a log reader or a webhook can report it meanwhile. A log reader may put that retry off, and its proof of absence ends the wait. After a permanent failure, it gets no further attempt. No email gets more attempts than configured. A reply about the rate or the account is neither kind of failure.",
 	countsAttempts: true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
@@ -135,6 +135,9 @@ func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *re
 	// An attempt that was cut short by a fault comes again when its lease is
 	// over; single-flight evaluates that.
 	if accepted(a) || e.causesFailover(a) || e.triesOther(a, next) || e.faultBeforeSettled(m, a, next.From) != "" {
+		return
+	}
+	if e.provenAbsentBetween(m, a, next) {
 		return
 	}
 	// Without a whole reply the client may have given up any time after the

@@ -3,7 +3,8 @@ package verify
 import "slices"
 
 // legal is the state table: status before → statuses that may follow. ""
-// stands for no row. Transitions out of a final state are terminal-is-final's.
+// stands for no row. Transitions out of a final state are terminal-is-final's. The log reader has two more: see
+// [Evidence.isEarlyAbsence].
 var legal = map[string][]string{
 	"": {stPending, stCancelled, stExpired},
 	// A waiting email becomes DEAD without an attempt if its channel has no sender.
@@ -25,6 +26,12 @@ var legalTransitions = rule{
 					continue
 				}
 				r.looked(1)
+				if e.isEarlyAbsence(tr) {
+					if why := e.whyNotAbsent(m, tr); why != "" {
+						r.breach(m.Key, "%s → %s needs a proof that the email is absent, but %s (commit %d)", tr.From, tr.To, why, tr.Order)
+					}
+					continue
+				}
 				if next, ok := legal[tr.From]; ok && !slices.Contains(next, tr.To) {
 					r.breach(m.Key, "%s → %s is no transition of the state table (commit %d)", orNone(tr.From), tr.To, tr.Order)
 				}

@@ -1,0 +1,156 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/harness/verify"
+	"mailproof/internal/overdue"
+)
+
+const (
+	faultPausedAfterClaim = "pause-after-claim"
+	takenRowGetsNoDot     = "taken-row-gets-no-dot"
+
+	// beforeMailFrom is the worker's last crash point before the mail server hears of the email. A worker that is paused
+	// any earlier learns of its loss when it stores the email's bytes.
+	beforeMailFrom = "worker.after-render"
+	// pausesAfterClaim is more than one, because a resumed worker may also lose its connection before its dot.
+	pausesAfterClaim = 3
+	// maxPauseAfterClaim is well below the lease, so that only the log reader can have ended the claim.
+	maxPauseAfterClaim = 20 * time.Second
+	// pauseTries allows for a pause that also stops another worker within a transaction, which is a doubt for the reader.
+	pauseTries = 3
+)
+
+// pausedAfterClaim pauses a worker between its claim and MAIL FROM. The log has no trace of the attempt, so the reader
+// takes the row, and another process delivers the email. When the worker is resumed, its lease has not run out, and
+// only the rule for a late final dot keeps it from sending a second copy.
+func pausedAfterClaim() Scenario {
+	s := Scenario{
+		Name:       "paused-after-claim",
+		Title:      "a worker is paused before MAIL FROM, and is resumed within its lease after the log reader has taken its row",
+		Proves:     []string{"OB-02", "OB-07"},
+		Variants:   []Variant{atMostOnce()},
+		Minimums:   evidence.Minimums{Confirmed: 100, Faults: 1},
+		Checks:     append(withEarlySweeper(), takenRowGetsNoDot, nothingStaysUnknown, exactlyOnce),
+		System:     fastRetries(),
+		Load:       Load{Baseline: 20, Bookings: 2500, PerSecond: ticketRate, UntilFaultsEnd: true},
+		Expect:     50 * time.Second,
+		Quiesce:    fastRetriesQuiesce,
+		FaultNames: []string{faultPausedAfterClaim},
+	}
+	s.System.MailServices = 2
+	s.System.CrashPoints = true
+	s.System.postfixLog = true
+	// The reader's wake-up message may go to the paused process, so the sweeper runs early and often.
+	s.System.SweepEvery = 250 * time.Millisecond
+	s.System.SweepGrace = 200 * time.Millisecond
+	s.Faults = func(env *Env) []faults.Fault {
+		return faults.Sequence(evidence.Now, nil, slices.Repeat([]faults.Outage{pauseAfterClaim(env)}, pausesAfterClaim)...)
+	}
+	return s
+}
+
+func pauseAfterClaim(env *Env) faults.Outage {
+	victim := env.Sender()
+	o := faults.Outage{Title: faultPausedAfterClaim, Target: victim.Name(), Processes: []string{victim.Name()}, Cleanup: victim.Resume}
+	target, ok := env.Target.(crashable)
+	if !ok {
+		o.Unavailable = errors.New("the target has no crash points")
+		return o
+	}
+	o.Inject = func(ctx context.Context) (faults.Witness, error) {
+		wait := overdue.Begin(overdue.Progress)
+		for range pauseTries {
+			keys, err := pauseUntilResent(ctx, env, target)
+			if err != nil {
+				return faults.Witness{}, err
+			}
+			if len(keys) > 0 {
+				text := fmt.Sprintf("%s was paused before MAIL FROM, and was resumed when another process had delivered %v", victim.Name(), keys)
+				return faults.Witness{Text: text, Count: len(keys), Keys: keys}, nil
+			}
+		}
+		return faults.Witness{}, wait.Ended(ctx, fmt.Errorf("in %d pauses of %s, no other process delivered the email that %s had claimed: %w",
+			pauseTries, maxPauseAfterClaim, victim.Name(), context.DeadlineExceeded))
+	}
+	return o
+}
+
+// resentSQL finds the emails that were first claimed before $1, and that a later claim has sent since.
+const resentSQL = `SELECT dedupe_key FROM notifications WHERE status = 'SENT' AND token > 1 AND first_claimed_at < $1 AND sent_at > $1`
+
+// pauseUntilResent returns the emails that another process has delivered during one pause of the sender.
+func pauseUntilResent(ctx context.Context, env *Env, target crashable) (keys []string, err error) {
+	conn, err := env.connectToEmails(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close(ctx) }()
+	victim := env.Sender()
+	points := target.CrashPoints(victim.Name())
+	if err := points.Arm(beforeMailFrom, "stop", 1); err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, points.Disarm(), victim.Resume(context.WithoutCancel(ctx))) }()
+	wait := overdue.Begin(overdue.NextSend)
+	if _, err := awaitHit(ctx, points, time.Minute); err != nil {
+		return nil, wait.Ended(ctx, fmt.Errorf("%s has claimed no email: %w", victim.Name(), err))
+	}
+	if err := points.AwaitStop(ctx); err != nil {
+		return nil, err
+	}
+	if err := victim.Pause(ctx); err != nil { // records the pause as evidence
+		return nil, err
+	}
+	var pausedAt time.Time
+	if err := conn.QueryRow(ctx, `SELECT now()`).Scan(&pausedAt); err != nil {
+		return nil, err
+	}
+	deadline := time.Now().Add(maxPauseAfterClaim)
+	for time.Now().Before(deadline) && pause(ctx, 100*time.Millisecond) {
+		rows, _ := conn.Query(ctx, resentSQL, pausedAt) // CollectRows returns the error
+		keys, err = pgx.CollectRows(rows, pgx.RowTo[string])
+		if err != nil || len(keys) > 0 {
+			return keys, err
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// checkTakenRowGetsNoDot needs a resumed worker that got as far as the content, or the run has not tested the rule.
+func checkTakenRowGetsNoDot(c *checking) {
+	hasStoppedBeforeDot := false
+	for _, f := range c.Faults {
+		if f.Name != faultPausedAfterClaim {
+			continue
+		}
+		for _, key := range f.Keys {
+			m := c.Mails[key]
+			isTaken := func(tr verify.Transition) bool { return tr.From == "SENDING" && tr.To == "PENDING" }
+			if m == nil || !slices.ContainsFunc(m.Transitions, isTaken) {
+				c.find(verify.Invalid, key, "it was sent again, but the log reader has not taken its row from a running lease")
+				continue
+			}
+			c.looked(1)
+			if copies := len(m.Copies()); copies != 1 {
+				c.find(verify.Fail, key, fmt.Sprintf("%d copies were stored; its worker was resumed after the log reader had taken its row", copies))
+			}
+			endsInContent := func(a *evidence.Attempt) bool { return a.Stage == "body" && a.DotAt == 0 }
+			if slices.ContainsFunc(m.Attempts, endsInContent) {
+				hasStoppedBeforeDot = true
+			}
+		}
+	}
+	if !hasStoppedBeforeDot && len(c.out.Findings) == 0 {
+		c.find(verify.Invalid, "", "no resumed worker has begun to write its email")
+	}
+}
