@@ -4,7 +4,7 @@ import "fmt"
 
 // PostfixLog counts the emails, marketing included, of a variant in which "unknown reconcile --postfix-log" ran.
 type PostfixLog struct {
-	// Found emails went from UNKNOWN to SENT, and SentAgain ones from UNKNOWN to another attempt.
+	// Found emails went from UNKNOWN to SENT, and SentAgain ones got another attempt by a proof of absence.
 	Found     int `json:"found"`
 	SentAgain int `json:"sent_again"`
 	// Unknown emails were still UNKNOWN at the end.

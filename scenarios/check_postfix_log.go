@@ -35,6 +35,7 @@ func checkExactlyOnce(c *checking) {
 
 func checkNothingStaysUnknown(c *checking) {
 	figures := c.postfixLogFigures()
+	unknownSentAgain := 0
 	for _, key := range c.Keys {
 		m := c.Mails[key]
 		if m.SMS() {
@@ -42,17 +43,23 @@ func checkNothingStaysUnknown(c *checking) {
 		}
 		c.looked(1)
 		figures.Found += btoi(leftUnknownFor(m, "SENT"))
-		figures.SentAgain += btoi(leftUnknownFor(m, "PENDING"))
+		unknownSentAgain += btoi(leftUnknownFor(m, "PENDING"))
+		figures.SentAgain += btoi(slices.ContainsFunc(m.Transitions, isProvenAbsent))
 		if m.State() == "unknown" {
 			figures.Unknown++
 			c.find(c.failUnlessBehind(true), key, fmt.Sprintf("it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), readerOutputFile))
 		}
 	}
 	c.measure("UNKNOWN emails found in the log", float64(figures.Found), "", "")
-	c.measure("UNKNOWN emails sent again", float64(figures.SentAgain), "", "")
+	c.measure("UNKNOWN emails sent again", float64(unknownSentAgain), "", "")
 	if from, to, ok := c.Phase(phaseReconcile); ok {
 		c.measure("wait for SENDING and UNKNOWN emails", seconds(to-from), "s", "after the load and the faults")
 	}
+}
+
+// isProvenAbsent reports a transition by which the log reader has an email sent again.
+func isProvenAbsent(tr verify.Transition) bool {
+	return tr.To == "PENDING" && slices.Contains([]string{"UNKNOWN", "FAILED", "SENDING"}, tr.From)
 }
 
 func leftUnknownFor(m *verify.Mail, status string) bool {

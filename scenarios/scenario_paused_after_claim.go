@@ -39,7 +39,7 @@ func pausedAfterClaim() Scenario {
 		Title:      "a worker is paused before MAIL FROM, and is resumed within its lease after the log reader has taken its row",
 		Proves:     []string{"OB-02", "OB-07"},
 		Variants:   []Variant{atMostOnce()},
-		Minimums:   evidence.Minimums{Confirmed: 100, Faults: 1},
+		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:     append(withEarlySweeper(), takenRowGetsNoDot, nothingStaysUnknown, exactlyOnce),
 		System:     fastRetries(),
 		Load:       Load{Baseline: 20, Bookings: 2500, PerSecond: ticketRate, UntilFaultsEnd: true},

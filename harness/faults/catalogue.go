@@ -293,6 +293,10 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Paused), Used: InScenarios,
 	},
 	{
+		Name: "pause-after-claim", Text: "a notifyd is paused between its claim and MAIL FROM, until the log reader has had another one deliver the email",
+		Harm: ev.Breaking(ev.Paused), Used: InScenarios,
+	},
+	{
 		Name: "mail-service-stopped", Text: "a notifyd or monolithd gets SIGTERM and is started again",
 		Harm: ev.Breaking(ev.Stopped), Used: InSchedules, Group: GroupStalls, Certain: true, Interrupts: MailService,
 		Make: func(s Site, _ Params) Outage { return stopping(s.Sender, ends) },
