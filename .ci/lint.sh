@@ -47,6 +47,10 @@ imports() {
     $2 == "mailproof/scenarios/apptest" { print $1 " must not import " $2 ", which only keeps released names" }
     $1 ~ /apptest\/(judge|facts|record|baseline|content|traits)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content|traits)|internal\/joblog|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/(internal\/apptest|scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
+  # The simulations run the system's code, but expect nothing of it: from package contract they call only wire formats.
+  # Their stand-in for bookingd is under test, so it may choose a key as bookingd does.
+  git grep -noE '\bcontract\.[A-Z][A-Za-z]*\(' -- 'system/sim/*.go' ':!system/sim/bookingd_test.go' |
+    grep -vE 'contract\.(Decode[A-Za-z]*|RoutingKey|RetryExchange|RetryQueue)\($' | sed 's/($/: a simulation must work out its expected values by itself/'
   # A verdict is a function of the records.
   local judge=internal/apptest/judge facts=internal/apptest/facts no_tests=':!*_test.go' dense
   git grep -nE '^\s"(os|net|context)(/.*)?"$|\bNow\(|time\.Since\(' -- "$judge/*.go" "$facts/*.go" "$no_tests" | sed 's/$/: the judge must not look at the machine/'

@@ -47,10 +47,10 @@ func mutantsCommand(binary string) *cobra.Command {
 		Use:   "mutants [NAME...]",
 		Short: "Inject known defects into the system and check that each fails its scenario",
 		Long: `Builds the system under test with one known defect and runs the scenario that must
-find it. The sweeper is switched off where it would hide the defect. The run must fail,
-by the check that the defect names; otherwise the command fails. A defect that survives
-runs once more with the next seed, and its result says so. One that cannot be injected or
-built is a harness error. The results are in summary.md in the folder of the runs.
+find it. The run must fail, by the check that the defect names; otherwise the command
+fails. A defect that survives runs once more with the next seed, and its result says so.
+One that cannot be injected or built is a harness error. The results are in summary.md in
+the folder of the runs.
 
 With --search, the search must find each defect, without its scenario and by any check. With
 --draw, the defects are small changes made at random to the code on an email's path: a dropped

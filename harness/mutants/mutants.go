@@ -11,10 +11,9 @@
 //	Scenario: kill-mid-send/at-least-once
 //	Invariant: nothing-lost
 //	Criterion: AC3
-//	Env: NOTIFYD_SWEEPER=off
 //
-// Env switches off the sweeper where it would hide the defect. Where the protection is
-// code, the patch removes it too.
+// A line such as "Env: NOTIFYD_SLOW_SENDS=1" adds a setting without which the scenario
+// misses the defect. Where another safeguard in the code hides it, the patch removes that too.
 // Trap names the requirement. Criterion, where there is one, is the acceptance
 // criterion whose line in "mailproof gate" must be red. The work tree is never touched: the patched files
 // go to the build through "go build -overlay".
