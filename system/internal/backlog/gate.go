@@ -35,7 +35,7 @@ type stableOffsets interface {
 // and those of 12:00:05 at 12:00:25. It compares only times of Postgres, and asks Kafka nothing while no email is due.
 //
 // The wait has no limit while Kafka gives offsets. Each time that Kafka has given none within the limits of
-// [Group.Await], all emails that are due by then are released.
+// [Group.Await], all emails that are due by then are released. Those that are not queued when Kafka is back wait again.
 type Gate struct {
 	kafka     stableOffsets
 	newestDue func(context.Context) (time.Time, error)
@@ -46,6 +46,8 @@ type Gate struct {
 	dueBy atomic.Pointer[time.Time]
 
 	// Only Run uses the rest.
+	// reached is the time of the newest reading that the group has reached. dueBy is later only while Kafka gives no offsets.
+	reached time.Time
 	pending readings
 	stall   stall
 	// aborted holds for a partition the offsets, from the group's next one on, that have nothing to read.
@@ -99,10 +101,11 @@ func (g *Gate) step(ctx context.Context) error {
 		return err
 	}
 	if newest.IsZero() { // so no release outlives its emails, even if the clock of Postgres is set back
-		g.dueBy.Store(nil)
+		g.reached = time.Time{}
 	}
-	if !newest.After(g.DueBy()) {
+	if !newest.After(g.reached) {
 		g.forget()
+		g.setDueBy(g.reached)
 		return nil
 	}
 	began := time.Now()
@@ -114,8 +117,9 @@ func (g *Gate) step(ctx context.Context) error {
 	g.pending.add(newest, partitions)
 	if reached := g.pending.takeReached(partitions); !reached.IsZero() {
 		g.stall = stall{}
-		g.release(reached)
+		g.reached = reached
 	}
+	g.setDueBy(g.reached)
 	if len(g.pending) > 0 {
 		g.watchStall(ctx, g.pending[0].unread(partitions))
 	}
@@ -136,9 +140,12 @@ func (g *Gate) forget() {
 	g.aborted = nil
 }
 
-func (g *Gate) release(dueBy time.Time) {
+func (g *Gate) setDueBy(dueBy time.Time) {
+	releasesMore := dueBy.After(g.DueBy())
 	g.dueBy.Store(&dueBy)
-	g.wake()
+	if releasesMore {
+		g.wake()
+	}
 }
 
 // releaseAll includes the emails that have fallen due during the wait, so that none waits for two timeouts.
@@ -152,13 +159,13 @@ func (g *Gate) releaseAll(ctx context.Context, waited time.Duration, cause error
 	if err != nil {
 		return err
 	}
-	g.forget()
-	if newest.IsZero() {
+	g.stall = stall{}
+	if !newest.After(g.reached) {
 		return nil
 	}
 	g.log.Warn("scheduled emails released without offsets from Kafka, so they may overtake their cancellations",
 		"due_by", newest.UTC(), "waited", waited.Round(time.Millisecond).String(), "error", cause)
-	g.release(newest)
+	g.setDueBy(newest)
 	return nil
 }
 

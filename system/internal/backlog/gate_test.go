@@ -36,6 +36,8 @@ type shop struct {
 	options []kgo.Opt
 	gate    *Gate
 	down    atomic.Bool // the gate gets no connection
+	// queueIsSlow leaves released emails waiting, as if many others were ahead of them.
+	queueIsSlow atomic.Bool
 
 	mu      sync.Mutex
 	waiting []time.Time
@@ -94,6 +96,9 @@ func (s *shop) newestDue(context.Context) (time.Time, error) {
 }
 
 func (s *shop) release() {
+	if s.queueIsSlow.Load() {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.waiting) > 0 && !s.waiting[0].After(s.gate.DueBy()) {
@@ -281,6 +286,26 @@ func TestEmailsWaitAgainOnceKafkaIsBack(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.down.Store(false)
 		require.Len(s.t, s.releasedAfter(time.Minute), 1)
+	})
+}
+
+func TestEmailsThatAreNotQueuedYetAreHeldAgainOnceKafkaIsBack(t *testing.T) {
+	inShop(t, func(s *shop) {
+		s.queueIsSlow.Store(true)
+		s.produce(s.client, 0)
+		s.down.Store(true)
+		s.fallDue()
+		time.Sleep(responseTimeout + soon)
+		for range 30 {
+			require.NotZero(s.t, s.gate.DueBy(), "they flow without a pause")
+			time.Sleep(time.Second)
+		}
+		s.down.Store(false)
+		time.Sleep(responseTimeout + soon)
+		require.Zero(s.t, s.gate.DueBy())
+		s.commit(0, 1)
+		time.Sleep(soon)
+		require.NotZero(s.t, s.gate.DueBy())
 	})
 }
 
