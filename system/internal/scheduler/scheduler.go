@@ -139,9 +139,11 @@ func (s *Scheduler) Step(now time.Duration, event func()) (commands []Command, w
 	for _, l := range s.lanes {
 		l.postponeOverflow()
 		for _, u := range l.upstreams {
-			u.abortAttempts()
 			u.serve()
 			u.probeReach()
+		}
+		for _, u := range l.upstreams {
+			u.abortAttempts() // it needs the entry that each other upstream serves next
 		}
 		l.report()
 	}
