@@ -82,7 +82,7 @@ func (s slowBeforeDot) Send(ctx context.Context, m mail.Message, beforeCommit fu
 func TestAWorkerThatWaitsBeforeItsDotIsNotTakenForDead(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.slowDot = 10 * time.Second
+	w.slowDot = 5 * time.Second // the scheduler hands the delivery over after 10 s
 	w.settled = settledAs(delivery.Sent, 0)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := w.worker().cfg
