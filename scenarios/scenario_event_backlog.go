@@ -48,6 +48,9 @@ func eventBacklog() Scenario {
 	system := fast()
 	system.MailServices = 2
 	system.MaxAttempts = deferredAttempts
+	for len(system.RetryDelays) < deferredAttempts-1 {
+		system.RetryDelays = append(system.RetryDelays, slices.Max(system.RetryDelays))
+	}
 	return Scenario{
 		Name:        "event-backlog",
 		Title:       "tickets overtake thousands of cancellations in Kafka, but not their own, while notifyd is killed and the group rebalances",

@@ -267,7 +267,9 @@ func (p *Pipeline) readTopic(ctx context.Context) ([]evidence.TopicRecord, error
 			Notification *struct{ Key string }
 		}
 		if out[i].Producer != malformed && json.Unmarshal(r.Value, &e) == nil { // what cannot be read has no key
-			out[i].EventID, out[i].Key, out[i].Type = e.EventID, e.DedupeKey, e.EventType
+			out[i].EventID = e.EventID
+			out[i].Key = e.DedupeKey
+			out[i].Type = e.EventType
 			if e.Notification != nil {
 				out[i].Key = requestKey(e.Notification.Key)
 			}

@@ -40,7 +40,9 @@ func (p *Pipeline) reportedStatus(ctx context.Context, booking string) (map[stri
 	if err := p.bookings.get(ctx, "/bookings/"+booking, &body); err != nil {
 		return nil, err
 	}
-	all, key, c := map[string]string{}, ticketKey(booking, body.Generation), p.channelsOf(booking)
+	all := map[string]string{}
+	key := ticketKey(booking, body.Generation)
+	c := p.channelsOf(booking)
 	if !c.noEmail {
 		all[key] = body.Mail.Status
 	}
@@ -115,7 +117,8 @@ func (p *Pipeline) RepeatConfirm(ctx context.Context, booking string, foreign bo
 		return err
 	}
 	if foreign {
-		if body, err = withNewEventID(body); err != nil {
+		body, err = withNewEventID(body)
+		if err != nil {
 			return fmt.Errorf("event of %s: %w", booking, err)
 		}
 	}
