@@ -53,7 +53,7 @@ func eventBacklog() Scenario {
 	}
 	return Scenario{
 		Name:        "event-backlog",
-		Title:       "tickets overtake thousands of cancellations in Kafka, but not their own, while notifyd is killed and the group rebalances",
+		Title:       "tickets go ahead of thousands of cancellations in Kafka, but not of their own, while notifyd is killed and the group rebalances",
 		Proves:      []string{"A2-10", "C-08", "TRAP-C2-1"},
 		Variants:    []Variant{atLeastOnce()},
 		Minimums:    evidence.Minimums{Confirmed: 300, Faults: 3},

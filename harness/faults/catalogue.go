@@ -344,9 +344,9 @@ var catalogue = []Kind{
 		Name: "all-instances-wait", Text: "every notifyd lacks Postgres or RabbitMQ, is blocked by a memory alarm, or is stopped",
 		Harm: ev.Breaking(ev.Mixed), Used: InScenarios,
 	},
-	{Name: "first-killed-in-backlog", Text: "the first of two notifyd is killed while tickets overtake a backlog of events", Harm: ev.Breaking(ev.Killed), Used: InScenarios},
-	{Name: "rebalance-in-backlog", Text: "one of two notifyd leaves its group while tickets overtake a backlog of events", Harm: ev.Breaking(ev.Stopped), Used: InScenarios},
-	{Name: "second-killed-in-backlog", Text: "the second of two notifyd is killed while tickets overtake a backlog of events", Harm: ev.Breaking(ev.Killed), Used: InScenarios},
+	{Name: "first-killed-in-backlog", Text: "the first of two notifyd is killed while tickets go ahead of a backlog of events", Harm: ev.Breaking(ev.Killed), Used: InScenarios},
+	{Name: "rebalance-in-backlog", Text: "one of two notifyd leaves its group while tickets go ahead of a backlog of events", Harm: ev.Breaking(ev.Stopped), Used: InScenarios},
+	{Name: "second-killed-in-backlog", Text: "the second of two notifyd is killed while tickets go ahead of a backlog of events", Harm: ev.Breaking(ev.Killed), Used: InScenarios},
 
 	// An upgrade of the notification system.
 	{

@@ -26,8 +26,8 @@
 //
 // The rightful waits are the table exemptions. docs/system/delays.md gives operators the same list.
 //
-// The properties, the exemptions, the servers and the generator may only get stricter. Otherwise a census could not
-// be compared with testdata/census.txt. process_test.go only wires the system, and follows its code.
+// The properties, the exemptions, the servers and the generator may only get stricter. Otherwise the censuses of two
+// commits could not be compared. process_test.go only wires the system, and follows its code.
 //
 // # Use
 //
