@@ -163,28 +163,38 @@ func keysOfRecipients(ops []*evidence.Op) map[string][]string {
 // addAttempts gives each email its attempts. A server that refuses a recipient never sees the
 // headers, and so no key: such an attempt gets the key of its email here.
 func (e *Evidence) addAttempts(expected map[string][]string) {
+	var keyless []*evidence.Attempt
+	apart := map[*evidence.Attempt]int64{}
+	for i := range e.Attempts {
+		if a := &e.Attempts[i]; a.Key == "" {
+			keyless = append(keyless, a)
+			_, apart[a] = e.keyOf(a, expected[strings.ToLower(a.Recipient)])
+		}
+	}
+	// The best matches choose first. The attempt of a killed worker matches the end of no claim, and gets the one that is left.
+	slices.SortStableFunc(keyless, func(a, b *evidence.Attempt) int { return cmp.Compare(apart[a], apart[b]) })
+	keys := map[*evidence.Attempt]string{}
+	for _, a := range keyless {
+		keys[a], _ = e.keyOf(a, expected[strings.ToLower(a.Recipient)])
+		if a.DotAt == 0 {
+			a.Key = keys[a]
+		}
+	}
 	for i := range e.Attempts {
 		a := &e.Attempts[i]
-		key := a.Key
-		if key == "" {
-			key = e.keyOf(a, expected[strings.ToLower(a.Recipient)])
-		}
-		if a.DotAt == 0 {
-			a.Key = key
-		}
-		m := e.mail(key)
+		m := e.mail(cmp.Or(a.Key, keys[a]))
 		m.Attempts = append(m.Attempts, a)
 	}
 }
 
 // keyOf finds the email of an attempt among those that its recipient expects. A reopened
 // booking has several. It chooses the claim without an attempt that ended nearest to the reply,
-// because a worker records the outcome immediately.
-func (e *Evidence) keyOf(a *evidence.Attempt, keys []string) string {
+// because a worker records the outcome immediately. nearest is the time between the two.
+func (e *Evidence) keyOf(a *evidence.Attempt, keys []string) (own string, nearest int64) {
 	if len(keys) == 1 {
-		return keys[0]
+		return keys[0], 0
 	}
-	own, nearest := "", int64(math.MaxInt64)
+	nearest = math.MaxInt64
 	for _, key := range keys {
 		for _, c := range e.claims(e.mail(key)) {
 			apart := max(c.end-a.To, a.To-c.end)
@@ -195,7 +205,7 @@ func (e *Evidence) keyOf(a *evidence.Attempt, keys []string) string {
 			}
 		}
 	}
-	return own
+	return own, nearest
 }
 
 func (e *Evidence) mail(key string) *Mail {

@@ -39,3 +39,26 @@ func TestBesideALogReaderEachTransitionToUnknownNeedsItsOwnCause(t *testing.T) {
 		}
 	}
 }
+
+// Both tickets of a reopened booking hang at RCPT, so neither attempt has a key. One worker is killed, and the other
+// gives up a second later.
+func TestTheAttemptOfAKilledWorkerIsNotTakenForThatOfAnotherTicket(t *testing.T) {
+	t.Parallel()
+	w := twoOfEach()
+	hangs := func(a *evidence.Attempt) {
+		refuse("")(a)
+		a.ReplyWritten = false
+		a.Fault = "rcpt:hang"
+	}
+	first := w.mail("b1").confirmed().claimed("notifyd-1.w1").try(hangs)
+	second := w.mail("b1-reopened")
+	second.key, second.recipient = first.key+":v2", first.address()
+	second.confirmed().claimed("notifyd-2.w1").try(hangs)
+	w.pass(time.Second).process("notifyd-1", "killed")
+	first.lastTry.To = w.now
+	second.lastTry.To = w.pass(time.Second).now
+	second.failed().claimed("notifyd-2.w1").try().sent()
+	first.op("cancel", evidence.OpOK)
+	first.after(simLease).unknown()
+	require.Empty(t, w.rest().findingsOf(t, "unknown-justified"))
+}
