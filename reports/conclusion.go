@@ -14,8 +14,23 @@ func (s Summary) Conclusion() []string {
 		return []string{"No variant was run: " + s.NotRun}
 	}
 	var sentences []string
+	if i := s.CombinedTest(); i >= 0 {
+		sentences = s.combinedConclusion(i)
+	} else {
+		sentences = s.sumOfVariants()
+	}
+	if s.Search != nil && s.Search.Left {
+		sentences = append(sentences, "The search is unfinished: "+s.Search.Line()+".")
+	} else if s.Search != nil {
+		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+s.Search.Line()+".")
+	}
+	return sentences
+}
+
+// sumOfVariants is the conclusion of a run without a combined test. Its first sentence has the verdicts.
+func (s Summary) sumOfVariants() (sentences []string) {
 	if len(s.Scenarios) > 0 {
-		sentences = append(sentences, s.verdicts())
+		sentences = append(sentences, s.verdicts("variant"))
 	}
 	if own, marketing := withOutcomes(s).totals(); own.Confirmed+marketing.Confirmed > 0 {
 		sentences = append(sentences, s.exposure(own, marketing))
@@ -31,11 +46,6 @@ func (s Summary) Conclusion() []string {
 	}
 	if sc := s.slowestFlood(); sc.Flood != nil && s.leadingP95() == nil {
 		sentences = append(sentences, floodSentence(sc))
-	}
-	if s.Search != nil && s.Search.Left {
-		sentences = append(sentences, "The search is unfinished: "+s.Search.Line()+".")
-	} else if s.Search != nil {
-		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+s.Search.Line()+".")
 	}
 	return sentences
 }
@@ -61,14 +71,15 @@ func ended(v verify.Verdict) string {
 	}
 }
 
-func (s Summary) verdicts() string {
+// verdicts counts the variants by their verdict, and calls each of them noun.
+func (s Summary) verdicts(noun string) string {
 	count, again := map[verify.Verdict]int{}, 0
 	for _, sc := range s.Scenarios {
 		if count[sc.Verdict]++; sc.First != nil && sc.Dir != "" {
 			again++
 		}
 	}
-	text := quantity(count[verify.Pass], "variant", "variants") + " passed"
+	text := quantity(count[verify.Pass], noun, noun+"s") + " passed"
 	for _, v := range []verify.Verdict{verify.Fail, verify.HarnessError, verify.Undecided, verify.Invalid, verify.SkippedRun} {
 		if count[v] > 0 {
 			text += fmt.Sprintf(", %d %s", count[v], ended(v))

@@ -114,7 +114,7 @@ func TestTicketsWithALimitHaveOneP95InEveryReport(t *testing.T) {
 			require.Contains(t, output, shown)
 			require.NotContains(t, output, "245 ms")
 		}
-		require.Regexp(t, "whole-flood .* "+shown, table.String())
+		require.Regexp(t, "combined test .* "+shown, table.String())
 	}
 }
 
@@ -125,8 +125,8 @@ func TestPageOpensWithItsConclusionAndAChart(t *testing.T) {
 	s.Scenarios[1].Kills = 9
 	header, rest, _ := strings.Cut(read(t, write(t, s), "index.html"), "</header>")
 	require.Regexp(t, `(?s)1 forbidden duplicate arrived.*<svg.*#kill-mid-send-at-most-once`, header, "the variant that failed")
-	require.Regexp(t, `harm">.*lost</th><th class="num harm">duplicates`, rest, "what a narrow screen keeps")
-	require.Contains(t, rest, `harm">0</td><td class="num harm bad">1 forbidden`)
+	require.Regexp(t, `essential">.*delivered</th>.*essential">.*lost</th><th class="num essential">duplicates`, rest, "what a narrow screen keeps")
+	require.Contains(t, rest, `essential">0</td><td class="num essential bad">1 forbidden`)
 
 	s.Scenarios[0].Verdict = verify.Pass
 	header, _, _ = strings.Cut(read(t, write(t, s), "index.html"), "</header>")

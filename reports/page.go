@@ -46,10 +46,10 @@ func lead(s Summary) (best *Scenario) {
 	return best
 }
 
-// figureCell is a cell of the table of variants. A narrow screen shows only those of harm.
+// figureCell is a cell of the table of variants. A narrow screen shows only the essential ones.
 type figureCell struct {
-	Text      string
-	Harm, Bad bool
+	Text           string
+	Essential, Bad bool
 }
 
 // figureCells takes the headings of the layout, or its figures of r.
@@ -58,9 +58,9 @@ func (l layout) figureCells(texts []string, r row) []figureCell {
 	for i, heading := range l.headings(false) {
 		lost, duplicates := heading == "lost", heading == duplicatesHeading
 		cells[i] = figureCell{
-			Text: texts[i],
-			Harm: lost || duplicates || heading == unknownHeading,
-			Bad:  lost && r.Lost > 0 || duplicates && r.Forbidden > 0,
+			Text:      texts[i],
+			Essential: lost || duplicates || heading == "delivered" || heading == "alerted",
+			Bad:       lost && r.Lost > 0 || duplicates && r.Forbidden > 0,
 		}
 	}
 	return cells
@@ -82,6 +82,7 @@ func htmlReport(dir string, s Summary) ([]byte, error) {
 		"headings":  func() []figureCell { return table.figureCells(table.headings(false), row{}) },
 		"figures":   func(sc Scenario) []figureCell { return cells(sc.row()) },
 		"marketing": func(sc Scenario) []figureCell { return cells(sc.marketingRow()) },
+		"span":      func() int { return len(table.headings(false)) + 3 }, // with the name, the verdict and the time
 		"folder":    func() string { return folderWord(dir) },
 		"withKills": Scenario.withKills,
 		"flood":     floodSentence,
@@ -94,6 +95,7 @@ func htmlReport(dir string, s Summary) ([]byte, error) {
 		"p95":       p95,
 		"evaluated": evaluatedChecks,
 		"anchor":    anchor,
+		"label":     Scenario.label,
 		"add":       func(a, b float64) float64 { return a + b },
 	}).ParseFS(templates, "page.html.tmpl", "style.html.tmpl")
 	if err != nil {

@@ -82,6 +82,8 @@ type Scenario struct {
 	Marketing verify.Outcomes `json:"marketing,omitzero"`
 	// Kills is how often a process of the system was killed.
 	Kills int `json:"kills,omitempty"`
+	// Overtaken is how many cancellations reached the mail service before their confirmation, if a check has counted them.
+	Overtaken int `json:"overtaken,omitempty"`
 	// Flood is nil unless tickets were delivered behind a full flood.
 	Flood *Flood `json:"flood,omitempty"`
 	// P95 is nil unless a check has compared the tickets' p95 with a limit.

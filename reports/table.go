@@ -22,12 +22,17 @@ func Table(w io.Writer, s Summary, colours bool, width int) {
 	s = withOutcomes(s)
 	shown := layoutOf(s)
 	rows := []tableRow{{"     variant", shown.headings(true)}}
-	for _, sc := range s.Scenarios {
+	rest, restLabel := s, "     marketing emails"
+	for i, sc := range s.Scenarios {
 		rows = append(rows, tableRow{paint(sc.Verdict, colours) + " " + visible.Text(s.variant(sc)), shown.figures(sc.row())})
+		if i == s.CombinedTest() && sc.Marketing.Confirmed > 0 {
+			rows = append(rows, tableRow{"       its marketing", shown.figures(sc.marketingRow())})
+			rest, restLabel = s.without(i), "     others' marketing"
+		}
 	}
-	if _, marketing := s.totals(); marketing.Confirmed > 0 {
-		_, unknown := s.unknown()
-		rows = append(rows, tableRow{"     marketing emails", shown.figures(row{Outcomes: marketing, unknown: unknown})})
+	if _, marketing := rest.totals(); marketing.Confirmed > 0 {
+		_, unknown := rest.unknown()
+		rows = append(rows, tableRow{restLabel, shown.figures(row{Outcomes: marketing, unknown: unknown})})
 	}
 	all, key := len(rows[0].cells), legend(s)
 	table, fits := layOut(rows, all, width)
@@ -89,6 +94,9 @@ func layOut(rows []tableRow, n, width int) (table string, fits bool) {
 // variant names a result; the policy is left out where the run has only one of the
 // scenario.
 func (s Summary) variant(sc Scenario) string {
+	if sc.Name == combinedScenario && s.CombinedTest() >= 0 {
+		return "the " + combinedLabel
+	}
 	for _, other := range s.Scenarios {
 		if other.Name == sc.Name && other.Policy != sc.Policy {
 			return sc.Name + "/" + sc.Policy

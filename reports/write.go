@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -127,12 +128,13 @@ func markdownTable(b *strings.Builder, s Summary) {
 	row := func(cells ...[]string) { b.WriteString("| " + strings.Join(slices.Concat(cells...), " | ") + " |\n") }
 	shown := layoutOf(s)
 	head := shown.headings(true)
-	row([]string{"scenario", "policy", "verdict"}, head, []string{"seconds"})
-	b.WriteString("|---|---|---|" + strings.Repeat("--:|", len(head)+1) + "\n")
+	row([]string{"scenario", "policy", "verdict"}, head, []string{"seconds", "what it does"})
+	b.WriteString("|---|---|---|" + strings.Repeat("--:|", len(head)+1) + "---|\n")
 	for _, sc := range s.Scenarios {
-		row([]string{sc.Name, sc.Policy, "**" + string(sc.Verdict) + "**"}, shown.figures(sc.row()), []string{fmt.Sprintf("%.0f", sc.Seconds)})
+		row([]string{sc.label(), sc.Policy, "**" + string(sc.Verdict) + "**"}, shown.figures(sc.row()),
+			[]string{fmt.Sprintf("%.0f", sc.Seconds), Markdown(oneLine(sc.Title))})
 		if sc.Marketing.Confirmed > 0 {
-			row([]string{"↳ its marketing", "", ""}, shown.figures(sc.marketingRow()), []string{""})
+			row([]string{"↳ its marketing", "", ""}, shown.figures(sc.marketingRow()), []string{"", ""})
 		}
 	}
 	b.WriteString("\n" + legend(s) + "\n")
@@ -224,6 +226,9 @@ func measurementName(m Measurement) string {
 
 func measured(sc Scenario, m Measurement) string {
 	text := fmt.Sprintf("%.4g", m.Value)
+	if m.Value >= 1000 { // that format would round a count, and give it an exponent
+		text = number(int(math.Round(m.Value)))
+	}
 	if m.Unit != "" {
 		text += " " + m.Unit
 	}

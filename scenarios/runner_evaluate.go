@@ -43,7 +43,7 @@ func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
 	result := reports.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
-		Outcomes: checked.Outcomes, Marketing: checked.Marketing, PostfixLog: found.postfixLog,
+		Outcomes: checked.Outcomes, Marketing: checked.Marketing, PostfixLog: found.postfixLog, Overtaken: found.overtaken,
 		Measured: found.Measured, Headline: found.headline, P95: found.p95, Dir: filepath.Base(dir), Evidence: history, Runner: runner,
 	}
 	if checked.Marketing.Confirmed >= floodMails {

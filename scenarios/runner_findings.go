@@ -44,6 +44,7 @@ type runnerFindings struct {
 	headline   string              // see [reports.Scenario.Headline]; a check sets it
 	p95        *reports.TicketP95  // a check sets it too
 	postfixLog *reports.PostfixLog // and this
+	overtaken  int                 // and [reports.Scenario.Overtaken]
 }
 
 // missedLimit is a time limit that ran from From and was still missed at To.

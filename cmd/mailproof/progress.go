@@ -252,7 +252,11 @@ func (p *progress) showAssertions(r reports.Scenario) {
 	for _, a := range sum.Assertions() {
 		p.lineLocked("  %s", a)
 	}
-	for _, sentence := range sum.Conclusion()[1:] { // the first is the verdict
+	sentences := sum.Conclusion()
+	if sum.CombinedTest() < 0 {
+		sentences = sentences[1:] // the first is only the verdict
+	}
+	for _, sentence := range sentences {
 		p.lineLocked("  %s", sentence)
 	}
 }

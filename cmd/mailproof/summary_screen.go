@@ -90,8 +90,15 @@ func (l lastScreen) table(t screen, room int) (table string) {
 }
 
 // foldings returns ever shorter lists of rows with the same sums. First the variants that passed share a
-// row for each policy, then one row, and then all but the worst variants do.
+// row for each policy, then one row, and then all but the worst variants do. The combined test keeps its row.
 func foldings(all []reports.Scenario) [][]reports.Scenario {
+	if i := (reports.Summary{Scenarios: all}).CombinedTest(); i >= 0 {
+		var forms [][]reports.Scenario
+		for _, others := range foldings(slices.Delete(slices.Clone(all), i, i+1)) {
+			forms = append(forms, slices.Concat(all[i:i+1], others))
+		}
+		return forms
+	}
 	sorted, red := worstFirst(all), 0
 	byPolicy, policies := map[string][]reports.Scenario{}, []string{"idempotent", "at-least-once", "at-most-once", ""}
 	for i, sc := range sorted {

@@ -57,11 +57,13 @@ func screenOf(t require.TestingT, sum reports.Summary) string {
 	return shown
 }
 
-func TestLastScreenOfMakeChaosHasEveryVariant(t *testing.T) {
+func TestLastScreenOfMakeChaosKeepsTheCombinedTestApart(t *testing.T) {
 	t.Parallel()
 	sum := passedRun(t, scenarios.ShortOf(7))
 	shown := screenOf(t, sum)
-	require.Equal(t, len(sum.Scenarios)-1, strings.Count(shown, "12.3 s†\n"), shown)
+	require.Regexp(t, `\npass the combined test +1,200 .*\n +its marketing +4,000 `, shown)
+	require.Regexp(t, `(?s)The combined test passed.*\n`+strconv.Itoa(len(sum.Scenarios)-1)+` other variants passed`, shown)
+	require.NotContains(t, shown, "…", "no sentence is cut")
 	require.Equal(t, 1, strings.Count(shown, "700 ms†\n"), "the combined test shows the p95 of its assertion")
 	require.Regexp(t, `^✓ duplicates.*\n✓ lost.*\n✓ cancelled but sent.*\n✓ p95 of 1,100.* 700 ms  limit: below 5 s\n`, shown)
 }
