@@ -21,7 +21,7 @@ func (s Schedule) queueProblem(f Scheduled) error {
 	}
 	queues := targets.QueueNames(s.lanes(), s.system().RetryDelays)
 	if !slices.Contains(queues, f.Queue) {
-		return fmt.Errorf("this schedule's notifyd has no queue %q%s; it has %s",
+		return fmt.Errorf("this schedule's notifyd has no queue %q%s (with its retry delays, it has %s)",
 			f.Queue, spelling.Suggest(f.Queue, slices.Values(queues)), strings.Join(queues, ", "))
 	}
 	return nil

@@ -46,6 +46,9 @@ func Check(path string) error {
 	if !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file: name the file that the mail server writes", path)
 	}
+	if isCompressed(path) {
+		return fmt.Errorf("%s is compressed, so it cannot be followed: omit --follow, or name the file that the mail server writes", path)
+	}
 	return nil
 }
 

@@ -3,6 +3,7 @@ package logtail
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 )
@@ -36,7 +37,11 @@ func Read(stream io.Reader, consume Consumer) error {
 		return err
 	}
 	lines := &splitter{consume: consume}
-	if err := lines.readAll(text); err != nil {
+	err = lines.readAll(text)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("the compressed input is incomplete: %w", err)
+	}
+	if err != nil {
 		return err
 	}
 	return lines.flush()

@@ -17,7 +17,7 @@ var errNoPostfix = errors.New("no line is Postfix's")
 const maxQuote = 200
 
 // anyAddress matches an email address, even one that is quoted or escaped, and an IPv4 or a bracketed IP address.
-var anyAddress = regexp.MustCompile(`("[^"]{0,64}"|[^\s<>=",]*)@[^\s<>",]*|\b\d{1,3}(\.\d{1,3}){3}\b|\[[[:xdigit:]]*:[[:xdigit:]:.]*\]`)
+var anyAddress = regexp.MustCompile(`("[^"]{0,64}"|[^\s<>=",]*)(@|%40)[^\s<>",]*|\b\d{1,3}(\.\d{1,3}){3}\b|\[[[:xdigit:]]*:[[:xdigit:]:.]*\]`)
 
 // errFormat explains an input without a line of Postfix, from its first line.
 func errFormat(first string) error {
@@ -26,7 +26,7 @@ func errFormat(first string) error {
 	isControl := func(r rune) bool { return unicode.IsControl(r) && r != '\t' && r != '\x1b' }
 	start := strings.ToValidUTF8(first[:min(len(first), 16)], "\x00")
 	if strings.ContainsFunc(start[:min(len(start), 16-utf8.UTFMax)], isControl) {
-		return fmt.Errorf("%w. %s. The input is not text: decompress it first", errNoPostfix, works)
+		return fmt.Errorf("%w. %s. The input is not text in UTF-8: decompress or convert it first", errNoPostfix, works)
 	}
 	format := ""
 	if strings.HasPrefix(first, "{") {

@@ -3,12 +3,16 @@ package postfixlog
 import (
 	"bytes"
 	"compress/gzip"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
+	"mailproof/system/internal/logtail"
 )
 
 func TestAnUnreadableFormatIsQuotedWithoutAddresses(t *testing.T) {
@@ -17,6 +21,7 @@ func TestAnUnreadableFormatIsQuotedWithoutAddresses(t *testing.T) {
 		`{"log":"smtp[1]: A1: to=\u003canna@example.test\u003e\n"}`:        "which is JSON",
 		`A1: to=<"anna b"@example.test>, relay=mx[192.0.2.7]:25`:           `"A1: to=<***>, relay=mx[***]:25"`,
 		`connect from unknown[2001:db8::7]`:                                `"connect from unknown***"`,
+		`GET /track?to=anna%40example.test`:                                `"GET /track?to=***"`,
 		`-- No entries --`:                                                 `"-- No entries --"`,
 		"\xfd7zXZ\x00anna":                                                 "decompress",
 		"Thư " + strings.Repeat("x", maxQuote-12) + " <anna@example.test>": "Thư ",
@@ -50,7 +55,23 @@ func TestACompressedLogIsReadOnlyIfItIsWhole(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, compressor.Close())
 
-	require.ErrorContains(t, Run(t.Context(), s.Config, bytes.NewReader(file.Bytes()[:20])), "unexpected EOF")
+	require.ErrorContains(t, Run(t.Context(), s.Config, bytes.NewReader(file.Bytes()[:20])), "compressed input is incomplete")
 	s.read(file.String())
 	s.requireStates(delivery.Sent, delivery.Pending)
+}
+
+func TestAFollowedLogOfAnotherFormatIsNamed(t *testing.T) {
+	t.Parallel()
+	f := newShop(t).newFollower()
+	f.Log = slog.New(slog.NewTextHandler(f, nil))
+	require.NoError(t, os.WriteFile(f.path, []byte(`{"log":"connect from unknown"}`+"\n"), 0o600))
+	f.start()
+	f.await("which is JSON")
+}
+
+func TestACompressedLogIsNotFollowed(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "mail.log.2.gz")
+	require.NoError(t, os.WriteFile(path, []byte("\x1f\x8b\x08"), 0o600))
+	require.ErrorContains(t, logtail.Check(path), "omit --follow")
 }

@@ -24,8 +24,6 @@ const (
 	windowSize = 300_000
 	// interval is the time between two rounds. An email's first retry comes after ten seconds.
 	interval = time.Second
-	// linesBeforeWarning is how many lines may pass before one must be Postfix's.
-	linesBeforeWarning = 1000
 	// backlogLines: a reader that gets so many lines between two rounds may be reading old ones.
 	backlogLines = 1000
 )
@@ -108,6 +106,9 @@ func (r *resolver) read(ctx context.Context, log source) error {
 			return ctx.Err()
 		case <-next.C:
 			r.isCaughtUp = read-readBeforeRound < backlogLines && len(lines) == 0
+			if readBeforeRound == 0 && read > 0 && r.window.recognized == 0 { // a shared log may only begin with other programs
+				r.Log.Warn("log not understood so far", "lines", read, "error", errFormat(firstLine))
+			}
 			readBeforeRound = read
 			if err := r.tryRound(ctx); err != nil {
 				return err
@@ -120,9 +121,6 @@ func (r *resolver) read(ctx context.Context, log source) error {
 			r.window.add(l)
 			read++
 			firstLine = cmp.Or(firstLine, l.Text)
-			if read == linesBeforeWarning && r.window.recognized == 0 {
-				r.Log.Warn("log not understood so far", "lines", read, "error", errFormat(firstLine))
-			}
 			if r.window.isFull() {
 				r.isCaughtUp = false
 				if err := r.awaitRound(ctx, beforeSlide); err != nil {
