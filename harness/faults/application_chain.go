@@ -31,6 +31,7 @@ type Link struct {
 	// Skip is how many steps or emails that fit pass first.
 	Skip int `json:"skip,omitempty"`
 	// A fault that needs no step or email begins After a time, or when the mail server has stored the email.
+	// WhenStored also chooses the later moment of a fault that has [Kind.AfterStoring].
 	After      script.Duration `json:"after,omitzero"`
 	WhenStored bool            `json:"when_stored,omitempty"`
 	Lasts      script.Duration `json:"lasts,omitzero"`

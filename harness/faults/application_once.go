@@ -121,6 +121,19 @@ func pauseOnce(s *strike, from sender, begun func()) error {
 	return from.Resume(context.WithoutCancel(s.ctx))
 }
 
+// stoppedOnce sends the signal before the mail server has stored the email, or with [Link.WhenStored] after that.
+func stoppedOnce() *Once {
+	before := atSender("gets SIGTERM in the middle of the email", incomplete, 0, terminateOnce)
+	after := atSender("gets SIGTERM after the mail server has stored the email", afterStoring, 0, terminateOnce)
+	return &Once{Aim: AtSender, arm: func(s *strike) {
+		if s.WhenStored {
+			after.arm(s)
+		} else {
+			before.arm(s)
+		}
+	}}
+}
+
 func terminateOnce(s *strike, from sender, begun func()) error {
 	return from.TerminateAnd(s.ctx, func() { begun(); time.AfterFunc(terminated, from.release) })
 }

@@ -145,9 +145,10 @@ var catalogue = []Kind{
 		Once: atSender("is paused while it waits for the reply of the mail server", afterStoring, pausedFor, pauseOnce),
 	},
 	{
-		Name: "stopped", Text: "the process that sends gets SIGTERM in the middle of an email, as in every deployment",
+		Name: "stopped", Text: "the process that sends gets SIGTERM in the middle of an email, as in every deployment: before the mail server has stored it, and in a second run after that",
 		Harm: ev.Breaking(ev.Stopped), Used: InApplications, Advice: Advice{KeepUntilAccepted, finishFirst}, Make: inLine(incomplete, notingTime, terminateSender),
-		Once: atSender("gets SIGTERM in the middle of the email", incomplete, 0, terminateOnce),
+		AfterStoring: inLine(afterStoring, notingTime, terminateSender),
+		Once:         stoppedOnce(),
 	},
 	{
 		Name: "cancelled-at-once", Text: "customers cancel right after their order",

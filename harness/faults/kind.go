@@ -40,6 +40,9 @@ type Kind struct {
 	Copies int
 	// Advice is what usually helps an application that fails.
 	Advice Advice
+	// AfterStoring, if set, builds the same fault for the moment at which the mail server has stored the email.
+	// "mailproof test" injects it in a second run, on a fresh copy of the application.
+	AfterStoring func(Site, Params) Outage
 	// Once is nil unless the search of an application draws it.
 	Once *Once
 }

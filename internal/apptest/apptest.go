@@ -165,6 +165,9 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 	if err == nil {
 		err = t.continueAfterStops(ctx, f, r)
 	}
+	if err == nil {
+		err = t.continueAfterStoring(ctx, f, r)
+	}
 	if err != nil {
 		return Record{}, err
 	}

@@ -163,7 +163,11 @@ func TestLongNightlyCarefulApplicationPasses(t *testing.T) {
 	long(t)
 	for _, f := range try(t, "careful", "replies-lost", "killed-after-storing", "killed-at-random", "stopped") {
 		require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
-		require.Equal(t, 12, f.Arrived)
+		runs := 1
+		if f.Name == "stopped" {
+			runs = 2
+		}
+		require.Equal(t, 12*runs, f.Arrived)
 		require.NotEmpty(t, f.Witness)
 	}
 }

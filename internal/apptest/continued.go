@@ -3,11 +3,13 @@ package apptest
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"mailproof/harness/faults"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
+	"mailproof/internal/apptest/record"
 )
 
 // maxFreshCopies is how often a fault goes on after the application has stopped sending.
@@ -42,5 +44,26 @@ func (t *tester) continueAfterStops(ctx context.Context, f Fault, first *facts.R
 	if n := len(first.Continued); n > 0 {
 		first.Notes = append(first.Notes, fmt.Sprintf("The application stopped sending, so the fault went on with a fresh copy of it. Fresh copies: %d of at most %d.", n, maxFreshCopies))
 	}
+	return nil
+}
+
+// continueAfterStoring adds the run of a fault at its second moment, [faults.Kind.AfterStoring]. That needs a fresh copy:
+// the first moment may have left a sender that waits for a lease, or a workload of which no email is left.
+func (t *tester) continueAfterStoring(ctx context.Context, f Fault, first *facts.Record) error {
+	tookEffect := first.Skipped == "" && first.Witness != ""
+	if f.kind.AfterStoring == nil || !tookEffect {
+		return nil
+	}
+	f.kind.Make = f.kind.AfterStoring
+	f.dir = filepath.Join(f.Name, record.AfterStoringFolder)
+	t.Progress("goes on with a fresh copy, for the moment after an email is stored")
+	second, err := t.runToVerdict(ctx, &f)
+	if err != nil {
+		return err
+	}
+	if second.Witness != "" {
+		second.Witness = "after the email was stored: " + second.Witness
+	}
+	first.Continued = append(first.Continued, Record(*second))
 	return nil
 }

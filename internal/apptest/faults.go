@@ -31,7 +31,7 @@ type Fault struct {
 	alone   int // $N of the only customer of a fault-free run, or 0
 	// onlyCompared is true if that customer's emails need not come: their kind may be one that only other orders cause.
 	onlyCompared bool
-	// dir replaces Name as the folder of a run for one of several services or single orders, or of a control.
+	// dir replaces Name as the folder of a run for one of several services, moments or single orders, or of a control.
 	dir string
 }
 

@@ -114,7 +114,7 @@ func TestAPauseOfHeavyRunsIsNoRoom(t *testing.T) {
 func TestFaultsRunByPriorityOrWithTheSlowestBesideTheQuickOnes(t *testing.T) {
 	names := []string{"replies-lost", "rejected-after-dot", "stopped", "silent-connection", "step-fails", "reply-lost"}
 	for jobs, want := range map[int][]string{
-		1: {"reply-lost", "step-fails", "rejected-after-dot", "stopped", "replies-lost", "silent-connection"},
+		1: {"reply-lost", "step-fails", "stopped", "rejected-after-dot", "replies-lost", "silent-connection"},
 		2: {"reply-lost", "silent-connection", "step-fails", "stopped", "replies-lost", "rejected-after-dot"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -48,6 +48,8 @@ type history struct {
 	// killed doubles [facts.RealEnd]. Queues take up to a minute to notice a dead worker, on timers that no step
 	// shortens. After a step such an email looks late, and the whole run has to be repeated.
 	killed bool
+	// terminated is true if a process has got SIGTERM. Like a killed one, it may have left a job behind.
+	terminated bool
 	// stand is how long after the fault a repeat leaves the clock alone, so that the timers in memory end which
 	// may have sent a duplicate in the first run.
 	stand      time.Duration
@@ -150,7 +152,8 @@ func (p *pace) deadline(v facts.View) int64 {
 // end is the deadline, or the later instant by which a scheduler has seen the last step, and its work has begun. A step
 // ends no sleep, and nothing outside a process shows which timers it has.
 func (p *pace) end(v facts.View) int64 {
-	mayRepeat := p.killed && v.Pending > 0 // a job whose email has arrived, and whose lease is over
+	interrupted := p.killed || p.terminated
+	mayRepeat := interrupted && v.Pending > 0 // a job whose email has arrived, and whose lease is over
 	mayBeScheduled := mayRepeat || (v.Missing && v.Pending != 0)
 	if !p.awaitsScheduler || !mayBeScheduled || p.stepped == 0 {
 		return p.deadline(v)

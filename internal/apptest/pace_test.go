@@ -124,14 +124,16 @@ func TestASchedulerThatWakesOnceAMinuteSeesTheLastStep(t *testing.T) {
 	require.Less(t, took, 30*time.Second, "an email that came then would be late")
 }
 
-func TestASchedulerMayRepeatAJobThatIsPendingAfterAKill(t *testing.T) {
-	afterKill := func(pending int) time.Duration {
-		took, _, _ := paced{history: history{killed: true}, view: facts.View{Pending: pending}}.run()
-		return took
+func TestASchedulerMayRepeatAJobThatIsPendingAfterAKillOrSIGTERM(t *testing.T) {
+	for _, h := range []history{{killed: true}, {terminated: true}} {
+		after := func(pending int) time.Duration {
+			took, _, _ := paced{history: h, view: facts.View{Pending: pending}}.run()
+			return took
+		}
+		lastStep := time.Duration(len(ladder)) * leastDwell
+		require.Greater(t, after(1), lastStep+schedulerPeriod, "%+v", h)
+		require.Less(t, after(0), 15*time.Second, "%+v", h)
 	}
-	lastStep := time.Duration(len(ladder)) * leastDwell
-	require.Greater(t, afterKill(1), lastStep+schedulerPeriod)
-	require.Less(t, afterKill(0), 15*time.Second)
 }
 
 func TestStartTimeoutCountsOnlyUntilTheSenderShowsItself(t *testing.T) {

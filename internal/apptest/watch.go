@@ -104,8 +104,9 @@ func (t *trial) history() history {
 	killed := slices.ContainsFunc(t.Events(), func(e application.Event) bool {
 		return e.What == application.Killed && !slices.Contains(t.tester.File.Services, e.Process)
 	})
+	terminated := slices.ContainsFunc(t.Events(), func(e application.Event) bool { return e.What == application.Terminated })
 	return history{
-		start: t.tester.withinOrStart(), stand: t.tester.stand, killed: killed,
+		start: t.tester.withinOrStart(), stand: t.tester.stand, killed: killed, terminated: terminated,
 		outage: t.record.LongOutage, behindDead: t.record.Dead != nil && t.record.Dead.Good != "",
 	}
 }

@@ -61,6 +61,9 @@ func drawLink(r *rand.Rand, m apptest.Menu, k faults.Kind, before []faults.Link)
 	}
 	switch k.Once.Aim {
 	case faults.AtEmail, faults.AtSender:
+		if k.AfterStoring != nil {
+			l.WhenStored = r.IntN(2) == 0
+		}
 		return l
 	case faults.AtStep:
 		if l.Skip = r.IntN(1 + r.IntN(4)); len(before) == 0 {

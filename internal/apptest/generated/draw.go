@@ -54,6 +54,7 @@ var defects = []defect{
 	{name: "short-timeout", ids: []string{"timeout-too-short"}, faults: []string{"slow-reply"}, show: avoidKeys},
 	{name: "no-claim", ids: []string{"two-senders"}, faults: []string{"overlap"}, show: sendOneAtATime},
 	{name: "no-key", ids: []string{"no-idempotency-key"}, faults: []string{"reply-lost"}, show: useResend},
+	{name: "exits-at-sigterm", ids: []string{"no-graceful-shutdown"}, faults: []string{"stopped"}, show: awaitRepeats},
 	{
 		name: "notes-after-batch", ids: []string{"batch-repeated"}, faults: []string{"killed-before-storing", "killed-after-storing", "worker-lost"},
 		inBatches: true, show: useBatches,
@@ -70,11 +71,16 @@ func sendOneAtATime(s *shop) {
 
 func useBatches(s *shop) {
 	s.batch = cmp.Or(s.batch, 10)
-	if s.scheduler == time.Minute { // if no email is missing, only pending makes a run wait for it
-		s.pending = true
-	}
 	if s.batch == 2 { // with a second worker, a line-up fits only into a batch of three
 		s.defect.faults = slices.DeleteFunc(slices.Clone(s.defect.faults), func(name string) bool { return name == "worker-lost" })
+	}
+	awaitRepeats(s)
+}
+
+// awaitRepeats makes a duplicate show that comes after a lease.
+func awaitRepeats(s *shop) {
+	if s.scheduler == time.Minute { // if no email is missing, only pending makes a run wait for it
+		s.pending = true
 	}
 	avoidKeys(s)
 }

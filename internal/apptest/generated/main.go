@@ -26,9 +26,11 @@ import (
 	"syscall"
 	"time"
 
+	"mailproof/harness/faults"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
@@ -177,7 +179,8 @@ func keepCoresBusy(ctx context.Context) {
 	}
 }
 
-// checkAgainstLog leaves out a result that has no run of its own, or that adds up several.
+// checkAgainstLog leaves out a result that has no run of its own, or that adds up several. It judges the runs
+// at the two moments of a fault one by one.
 func checkAgainstLog(s shop, f reports.ApplicationFault, dir string) []mistake {
 	if f.Verdict == verify.SkippedRun || f.Name == facts.NoFault {
 		return nil
@@ -186,10 +189,26 @@ func checkAgainstLog(s shop, f reports.ApplicationFault, dir string) []mistake {
 	if err != nil {
 		return []mistake{{notRun, err.Error()}}
 	}
-	if len(r.Continued) > 0 {
+	if len(r.Continued) == 0 {
+		return checkRun(s, f, r, filepath.Join(dir, f.Name))
+	}
+	if k, _ := faults.Find(faults.InApplications, f.Name); k.AfterStoring == nil {
 		return nil
 	}
-	t, err := readTruth(filepath.Join(dir, f.Name, "data", "truth.jsonl"), r.Closed)
+	l, err := record.ReadLearned(dir)
+	if err != nil {
+		return []mistake{{notRun, err.Error()}}
+	}
+	second := r.Continued[0]
+	r.Continued = nil
+	return slices.Concat(
+		checkRun(s, judge.Judge(l, r), r, filepath.Join(dir, f.Name)),
+		checkRun(s, judge.Judge(l, second), second, filepath.Join(dir, f.Name, record.AfterStoringFolder)))
+}
+
+// checkRun compares the result of one run with the log in its folder.
+func checkRun(s shop, f reports.ApplicationFault, r record.Record, folder string) []mistake {
+	t, err := readTruth(filepath.Join(folder, "data", "truth.jsonl"), r.Closed)
 	if err != nil {
 		return []mistake{{notRun, err.Error()}}
 	}

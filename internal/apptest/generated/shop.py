@@ -167,7 +167,8 @@ class Worker:
         self.stopping = threading.Event()
 
     def run(self) -> None:
-        signal.signal(signal.SIGTERM, lambda *_: self.stopping.set())
+        if DEFECT != "exits-at-sigterm":
+            signal.signal(signal.SIGTERM, lambda *_: self.stopping.set())
         senders = [threading.Thread(target=self.send_jobs) for _ in range(int(ENV["SENDERS"]))]
         for sender in senders:
             sender.start()

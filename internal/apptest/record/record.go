@@ -24,6 +24,9 @@ const (
 	mostSaved   = 256 << 20 // bytes of each
 )
 
+// AfterStoringFolder is below the folder of a fault that has a second run, for the moment when an email is stored.
+const AfterStoringFolder = "after-storing"
+
 // Settings are the parts of mailproof.yaml on which a verdict depends.
 type Settings struct {
 	Allow  application.Allow `json:"allow"`
@@ -99,7 +102,7 @@ type Record struct {
 	// Notes say what mailproof had to repeat or to leave out, as far as no other field shows it.
 	Notes []string `json:"notes,omitempty"`
 	// Continued are the runs of the same fault on fresh copies of the application, each after the one before had
-	// stopped sending, or one for each further service of a long fault.
+	// stopped sending, one for each further service of a long fault, or the one in [AfterStoringFolder].
 	Continued []Record `json:"continued,omitempty"`
 
 	// Witness is the evidence that the fault took effect.

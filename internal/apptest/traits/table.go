@@ -12,7 +12,8 @@ import (
 // most defects which no earlier fault has shown, divided by the median time of its runs. Only the defects of half of
 // the applications count. The quick faults end before a quarter of the whole time is exceeded; refused was
 // added to them, because no other has an outage of the mail server, and so was one fault each for cancel and
-// idempotent. step-slow is quick at the order's COMMIT only, where no other fault lets one order overtake another.
+// idempotent. stopped was added too, and comes early, because deployments are the most frequent fault in production.
+// step-slow is quick at the order's COMMIT only, where no other fault lets one order overtake another.
 // This command derives the order again, and measures the quick faults on the other half:
 //
 //	go test ./internal/apptest -run TestLongNightlyQuickFaults -v
@@ -36,6 +37,10 @@ var table = []Fault{
 	{
 		Name: "killed-before-storing", Trigger: "After the sender was killed",
 		Family: Processes, Quick: true, Slowness: 80, Backlog: true, LastEmail: true,
+	},
+	{
+		Name: "stopped", Trigger: "After the sender got SIGTERM",
+		Family: Processes, Quick: true, Extra: 25 * time.Second, Slowness: 85, Backlog: true, LastEmail: true,
 	},
 	{
 		Name: "rejected-once", Trigger: "After temporary rejections",
@@ -80,10 +85,6 @@ var table = []Fault{
 	{
 		Name: "killed-before-step", Trigger: "After kills before the steps of an order",
 		Family: Steps, Extra: 20 * time.Second, Slowness: 160, AtFinalDot: "killed-before-storing",
-	},
-	{
-		Name: "stopped", Trigger: "After the sender got SIGTERM",
-		Family: Processes, Extra: 10 * time.Second, Slowness: 50, Backlog: true, LastEmail: true,
 	},
 	{
 		Name: "service-restarted", Trigger: "After the services were restarted",
