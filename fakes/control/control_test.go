@@ -247,6 +247,40 @@ func TestAForeignPageCannotUseIt(t *testing.T) {
 	}
 }
 
+func TestBehindAProxyOnlyItsOwnPageCanUseIt(t *testing.T) {
+	f := start(t)
+	for _, c := range []struct {
+		host, site string
+		allowed    bool
+	}{
+		{"127.0.0.1:8025", "same-origin", true},
+		{"127.0.0.1:8025", "same-site", false},
+		{"127.0.0.1:8025", "cross-site", false},
+		{"127.0.0.1:8025", "", false},
+		{"mail.shop.test", "", true},
+		{"mail.shop.test", "same-site", false}, // the proxy listens on another port, and has dropped that from Host
+	} {
+		for _, path := range []string{"/rules", "/api/v1/messages"} {
+			req, err := http.NewRequest("DELETE", f.URL+path, nil)
+			require.NoError(t, err)
+			req.Host = c.host
+			req.Header.Set("Origin", "https://mail.shop.test")
+			req.Header.Set("Sec-Fetch-Site", c.site)
+			resp, err := f.Client().Do(req)
+			require.NoError(t, err)
+			body, err := io.ReadAll(resp.Body)
+			require.NoError(t, err)
+			resp.Body.Close()
+			if c.allowed {
+				require.Less(t, resp.StatusCode, 300, "%s %+v", path, c)
+			} else {
+				require.Equal(t, http.StatusForbidden, resp.StatusCode, "%s %+v", path, c)
+				require.Contains(t, string(body), "pass on the Host header")
+			}
+		}
+	}
+}
+
 func TestMailsAreShownSafely(t *testing.T) {
 	f := start(t)
 	f.mails[1] = []byte("From: a@x\r\nSubject: =?utf-8?q?caf=C3=A9?=\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n" +

@@ -10,6 +10,11 @@ import (
 	"mailproof/fakes/internal/mailpit"
 )
 
+const (
+	refusal     = "requests from other origins are refused"
+	proxyAdvice = ". A reverse proxy must pass on the Host header, with its port (nginx: proxy_set_header Host $http_host)"
+)
+
 // guard refuses what a foreign web page could make a browser send. The allowed origins may use the
 // mailbox, but not the rules, holds or ledger.
 func guard(allowed []string, next http.Handler) http.Handler {
@@ -19,16 +24,16 @@ func guard(allowed []string, next http.Handler) http.Handler {
 		ofMailbox := mailpit.Owns(r.URL.Path) || r.URL.Path == "/wait"
 		switch {
 		case origin == "":
-		case err == nil && u.Host == r.Host:
+		case err == nil && fromOwnPage(r, u):
 		case err == nil && ofMailbox && allows(allowed, u.Host):
 			w.Header().Set("Access-Control-Allow-Origin", origin)
 			w.Header().Set("Access-Control-Allow-Methods", "GET, POST, PUT, DELETE, OPTIONS")
 			w.Header().Set("Access-Control-Allow-Headers", "*, Authorization") // * leaves it out
 		case ofMailbox:
-			fail(w, http.StatusForbidden, errors.New(`requests from other origins are refused; "mailproof inbox" allows those in MP_API_CORS`))
+			fail(w, http.StatusForbidden, errors.New(refusal+`; "mailproof inbox" allows those in MP_API_CORS`+proxyAdvice))
 			return
 		default:
-			fail(w, http.StatusForbidden, errors.New("requests from other origins are refused"))
+			fail(w, http.StatusForbidden, errors.New(refusal+proxyAdvice))
 			return
 		}
 		if ofMailbox {
@@ -38,6 +43,18 @@ func guard(allowed []string, next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		}
 	})
+}
+
+// fromOwnPage believes the browser, because a reverse proxy may have replaced Host. No page can set Sec-Fetch-Site,
+// but browsers send it only over HTTPS and to localhost.
+func fromOwnPage(r *http.Request, origin *url.URL) bool {
+	switch r.Header.Get("Sec-Fetch-Site") {
+	case "same-origin":
+		return true
+	case "same-site", "cross-site":
+		return false
+	}
+	return origin.Host == r.Host
 }
 
 // allows compares hosts with their ports, and ignores the scheme.
