@@ -23,6 +23,8 @@ const defaultLocale = "en"
 type Templates struct {
 	byName map[string]map[string]*translation // by template, then by locale
 	sms    *Templates                         // nil in the templates of SMS themselves
+	// warnings are those of the files, in the order of their names.
+	warnings []string
 }
 
 // builtIn cannot fail unless the program is built wrongly, and then [LoadTemplates] says why.
@@ -114,6 +116,7 @@ func (t *Templates) add(f templateFile, schemes []string) error {
 	if err := locales[f.locale].parse(f); err != nil {
 		return err
 	}
+	t.warnings = append(t.warnings, leftovers(f)...)
 	return locales[f.locale].lenient.parse(f)
 }
 

@@ -30,6 +30,10 @@ type Flaws struct {
 const (
 	elements   = `a|b|i|p|em|h[1-6]|ul|ol|li|td|tr|div|span|body|html|table|strong`
 	identifier = `[\pL_][\pL\d_.]*`
+	// In a link, these may be percent-encoded, and twice in a link inside a link.
+	opening = `(?:\{|%(?:25)?7B){2}`
+	closing = `(?:\}|%(?:25)?7D){2}`
+	space   = `(?:[\s+]|%(?:25)?20)`
 )
 
 var (
@@ -51,7 +55,11 @@ var (
 		`(?m:(?:^|[ #])%(?:\d\$)?[sd](?:$|[\s,.!]))`,                          // printf
 		`%![a-z]?\([A-Z][^)\n]*\)|<no value>|\[object Object\]`,               // what Go and JavaScript print instead
 	}, "|"))
-	syntaxInLink = regexp.MustCompile(`(?i)(?:\{|%7B){2}(?:\s|%20)*[a-z_][\w.]*(?:\s|%20)*(?:\}|%7D){2}|(?:[$#]|=)\{[a-z_][\w.]*\}`)
+	syntaxInLink = regexp.MustCompile("(?i)" + strings.Join([]string{
+		opening + space + `*[a-z_][\w.]*` + space + `*` + closing,
+		opening + `-?` + space + `*(?:[a-z]+` + space + `+)*(?:[.$]|%24|%2E).{0,120}?` + closing, // Go, also with a function or a pipeline
+		`(?:[$#]|=)\{[a-z_][\w.]*\}`,
+	}, "|"))
 	// ofProvider are the placeholders that SendGrid, SES, Postmark, Resend, Brevo and Mailjet fill.
 	ofProvider = regexp.MustCompile(`(?i)\{\{\{?\s*(?:(?:pm|ses|var|data):|amazonSES|RESEND_|Sender_|(?:contact|params)\.|(?:unsubscribe(?:_preferences)?|mirror|update_profile|weblink)\s*\})`)
 	// templateHeaders ask a provider to fill the email. The first is set by the fakes of the APIs.

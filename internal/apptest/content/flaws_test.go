@@ -33,6 +33,9 @@ func TestTemplateSyntaxIsAFlaw(t *testing.T) {
 		asText + "Hi %!s(MISSING)", asText + "Hi [object Object]", asText + "{{名前}}様",
 		asText + "こんにちは{name}様", asText + "Hallo {Vorname}", asText + "Привет, {имя}!", asText + "https://x.test/?token={token}",
 		"Subject: Order {{id}}\n\nHi", asHTML + `<a href="https://x.test/%7B%7Btoken%7D%7D">Go</a>`, asHTML + `<a href="{{ url }}">Go</a>`,
+		asHTML + `<a href="%7B%7B.link%7D%7D">Go</a>`, asHTML + `<a href="{{.link}}">Go</a>`, asHTML + `<a href="%7b%7b-%20$.Link%20-%7d%7d">Go</a>`,
+		asHTML + `<a href="https://x.test/?t=%7B%7B.token%20%7C%20urlquery%7D%7D">Go</a>`, asText + "https://x.test/?t=%7B%7Burlquery+.token%7D%7D",
+		asHTML + `<a href="&#123;&#123;.link&#125;&#125;">Go</a>`, asText + "https://click.test/?to=%257B%257B.link%257D%257D",
 	} {
 		require.NotEmpty(t, read(raw).Flaws.Template, raw)
 	}
@@ -57,6 +60,7 @@ func TestCorrectEmailsHaveNoFlaw(t *testing.T) {
 		"Content-Type: multipart/alternative; boundary=b\n\n--b\n\n<p>Hi</p>\n--b\n" + asHTML + "<p>Hi</p>\n--b--\n",
 		"Content-Type: multipart/alternative; boundary=b\n\n--b\n\nPut {{ a }}\n--b\n" + asHTML + "Put <code>{{ a }}</code>\n--b--\n",
 		asText + `GET /users/{id} gives {"a":{"b":1}}; 20% off, %20 indirim, 5 %d'acompte, https://x.test/%s%d0`,
+		asHTML + `<a href="https://x.test/?filter=%7B%22a%22%3A%7B%22b%22%3A1.5%7D%7D">Go</a>`,
 		asText + "{{{ pm:unsubscribe }}} {{amazonSESUnsubscribeUrl}} {{{RESEND_UNSUBSCRIBE_URL}}} %recipient.name% *|UNSUB|* <%asm_group_unsubscribe_url%>",
 		asHTML + `<a href="{{unsubscribe}}">Stop</a>`, "X-MC-MergeVars: {}\n\nHi {{name}}", "X-Mailproof-Template: a\n\n" + `{"body":"<p>{{a}}</p><p>b</p>"}`,
 		asText + "„Viel Spaß“, «\u00a0Commande confirmée, expédié\u00a0», “IRMÃ”, NÃO, Âge, ÉTÉ\u00a0!, Úžasné, ĐÃ\u00a0GỬI, voilà…», Það",

@@ -34,6 +34,9 @@ func previewCommand(out io.Writer) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for _, warning := range templates.Warnings() {
+				cmd.PrintErrln("warning:", warning)
+			}
 			text := listTemplates(templates, "") + listTemplates(templates.SMS(), " (SMS)")
 			if len(args) == 1 {
 				if text, err = p.email(cmd, templates, args[0]); err != nil {

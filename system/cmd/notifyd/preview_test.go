@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
@@ -19,6 +20,21 @@ func TestPreviewNeedsNoSetting(t *testing.T) {
 	out, err = run(t, "preview", "ticket-confirmed", "--locale", "vi", "--format", "html", "--data", `{"name":"<An>"}`)
 	require.NoError(t, err)
 	require.Contains(t, out, "Xin chào &lt;An&gt;")
+}
+
+func TestPreviewWarnsOfAnEncodedLink(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "reset.en.txt"), []byte(`{{define "subject"}}Reset{{end}}{{define "body"}}Text{{end}}`), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "reset.en.html"), []byte("\n"+`<a href="%7B%7B.link%7D%7D">Go</a>`), 0o644))
+	for _, args := range [][]string{{"preview", "--templates", dir}, {"preview", "reset", "--templates", dir}} {
+		var out, warnings bytes.Buffer
+		cmd := command(&out)
+		cmd.SetErr(&warnings)
+		cmd.SetArgs(args)
+		require.NoError(t, cmd.ExecuteContext(t.Context()))
+		require.Contains(t, warnings.String(), "warning: "+filepath.Join(dir, "reset.en.html")+":2: ")
+		require.NotContains(t, out.String(), "warning")
+	}
 }
 
 func TestPreviewOfAnSMS(t *testing.T) {

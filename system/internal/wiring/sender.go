@@ -73,6 +73,13 @@ func (s Settings) LoadTemplates() (*mail.Templates, error) {
 	return templates, nil
 }
 
+// WarnAbout logs the warnings of the templates. A service does that at its start; an operator's command does not.
+func (p Process) WarnAbout(templates *mail.Templates) {
+	for _, warning := range templates.Warnings() {
+		p.Log.Warn("template has a placeholder that is not filled in", "problem", warning)
+	}
+}
+
 // Render returns the function that makes an email's bytes from its row.
 func (s Settings) Render(r *mail.Renderer, bounces *bounce.Service) func(delivery.Row) ([]byte, error) {
 	if s.OverResend() {
