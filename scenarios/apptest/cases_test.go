@@ -252,6 +252,18 @@ var cases = []testCase{
 	{file: "unexplained/lock-kept", fixed: true, verdict: verify.Pass, faults: []string{"idle-closed: pass"}},
 	{file: "unexplained/content-id-lost", verdict: verify.Fail, says: `"cid:logo"`, faults: []string{"no-fault: fail unexpected=10"}},
 	{file: "unexplained/content-id-lost", fixed: true, verdict: verify.Pass, faults: []string{"idle-closed: pass"}},
+	{file: "shutdown-cancels-the-send", verdict: verify.Fail, says: "no-graceful-shutdown", faults: []string{"stopped: fail avoidable=2"}},
+	{file: "shutdown-cancels-the-send/twice", verdict: verify.Fail, says: "no-graceful-shutdown", faults: []string{`stopped: fail avoidable=\d+`}},
+	{file: "shutdown-cancels-the-send", fixed: true, verdict: verify.Pass, says: "after the email was stored", faults: []string{"stopped: pass"}},
+	{file: "one-transaction-for-all-recipients", verdict: verify.Fail, says: "the failure of one repeats those before it", faults: []string{
+		"rejected-once: fail avoidable=20",
+	}},
+	{file: "one-transaction-for-all-recipients/batch", verdict: verify.Fail, says: "the failure of one repeats those before it", faults: []string{
+		`rejected-once: fail avoidable=\d+`,
+	}},
+	{file: "one-transaction-for-all-recipients", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass"}},
+	{file: "own-write-taken-for-another", verdict: verify.Fail, says: "finds its own first write", faults: []string{"step-reply-lost: fail lost=1" + excused}},
+	{file: "own-write-taken-for-another", fixed: true, verdict: verify.Pass, faults: []string{"step-reply-lost: pass" + excused}},
 	{file: "sendmail", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "starttls-auth", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 }

@@ -64,7 +64,7 @@ func TestOrdinaryTextIsNoWarning(t *testing.T) {
 		`<style>@media (max-width:600px){#a{width:100%}.b{margin:0 auto}}@keyframes k{0%{opacity:0}100%{opacity:1}}*|*{top:0}` +
 			`a[href$=".pdf"]{-webkit-text-size-adjust:100%;-ms-interpolation-mode:bicubic;--brand-color:#fff}u+#body a{color:inherit}p{}</style>`,
 		`<table width="100%" style="width:50%;height:50%" class="col-first_name-2 -mt-2"><tr><td>10%-20%, 5%off or 7%, %20 indirim</td></tr></table>`,
-		`<a href="https://shop.test/caf%C3%A9/%C3%A9tage%20un/%c3%bcber%c3%a4ll?q=%E2%82%ACuro%2C&amp;to=a%40b.test">a</a>`,
+		`<a href="https://shop.test/caf%C3%A9/%C3%A9tage%20un/%c3%bcber%c3%a4ll/%CE%B1lpha%20ti%E1%BA%BFng%20?q=%E2%82%ACuro%2C&amp;to=a%40b.test">a</a>`,
 		`<a href="https://shop.test/a-name-b/-/x?f=%7B%22a%22%3A%7B%22b%22%3A1%7D%7D&amp;q=%7Bviewer%7D&amp;a%5Bb%5D%5Bc%5D=1&amp;p=100%25sure%25">a</a>`,
 		`<p>${{.amount}}, {{.percent}}%, #{{.number}}, -{{.discount}}-, %{{.a}}% and [{{.b}}]</p>`,
 		`<p>It is -really- so - name - it, [Unsubscribe], {3F2504E0-4F89}, \frac{ab}{cd}, *bold* | *more*, 1 &lt; 2, &#123; a &#125;</p>`,

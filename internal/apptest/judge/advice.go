@@ -28,11 +28,15 @@ const (
 	refusalIgnored  = "An error of the queue is ignored, such as a nack or a failed delivery report. Read the result of each publish, and retry it or fail."
 	jobDropped      = "A job that fails is dropped. Let the queue retry it."
 	notedAfterBatch = "Emails are noted as sent only after their batch, or on a timer. Note each one as soon as its reply was read, before the next one is sent."
-	nextOffset      = "With Kafka, the committed offset must be that of the next record."
-	resumesEarly    = "The worker resumes at an email that it has finished. Save the position behind it. " + nextOffset
-	skipCancelled   = "Leave cancelled orders out when the reminders are selected, and look again just before each is sent. "
-	listReminder    = "If this one is meant, let expect list it with its subject."
-	finishFirst     = "After SIGTERM, take no new emails, finish those in progress, and note each as sent. Most job queues have a setting for this (graceful or warm shutdown)."
+	sharedFailure   = "One job or transaction has several emails, and the failure of one repeats those before it. " +
+		"Give each email a job of its own, or commit a note for each as soon as it is accepted, and skip it in the retry."
+	ownWrite = "The step is repeated, finds its own first write, and takes it for another worker's, so the email is skipped. " +
+		"Store an id of the attempt with the write, and go on if the row or key has that id."
+	nextOffset    = "With Kafka, the committed offset must be that of the next record."
+	resumesEarly  = "The worker resumes at an email that it has finished. Save the position behind it. " + nextOffset
+	skipCancelled = "Leave cancelled orders out when the reminders are selected, and look again just before each is sent. "
+	listReminder  = "If this one is meant, let expect list it with its subject."
+	finishFirst   = "After SIGTERM, take no new emails, finish those in progress, and note each as sent. Most job queues have a setting for this (graceful or warm shutdown)."
 )
 
 // AddSender is the advice for emails that stay in their queue.

@@ -84,6 +84,11 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 	return all
 }
 
+const (
+	acceptedAndRepeated = "it had been accepted, and was sent again"
+	afterLaterFailure   = acceptedAndRepeated + " after a later email of its sender failed"
+)
+
 // whyAgain says what was seen of an avoidable duplicate. It names a cause only if the record proves it.
 func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause {
 	first := earlier[len(earlier)-1]
@@ -100,6 +105,7 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 	otherChannel := facts.Filter(failedBetween(r, first, second), func(a facts.Attempt) bool {
 		return a.Recipient == first.Recipient && facts.IsSMS(a.Subject) != facts.IsSMS(first.Subject)
 	})
+	failedLater := failedAfter(r, first, second)
 	rival, hasRival := facts.Find(earlier, func(a facts.Attempt) bool { return fromRivals(r, a, second) })
 	race := hasRival && facts.Since(second.From, first.To) < facts.RecordingTime
 	switch {
@@ -132,8 +138,10 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 		return because(twoSenders, fmt.Sprintf("two senders had it: [%s] and [%s]", r.SenderOf(rival), r.SenderOf(second))).formerly(repeated)
 	case gaveUpWaiting(r, first, second):
 		return because(shortTimeout, "its sender sent it again before the reply, and sent no further command on the first connection, not even QUIT")
-	case repeatedWithFailure(r, first, second):
-		return because(batchRepeated, "it had been accepted, and was sent again after a later email of its sender failed").after(failedAfter(r, first, second))
+	case len(failedLater) > 0 && repeatsBystander(r):
+		return because(batchRepeated, afterLaterFailure).after(failedLater[:1])
+	case len(failedLater) > 0 && describeSecondCopy(r, first, second) == acceptedAndRepeated:
+		return because(repeated, afterLaterFailure).after(failedLater[:1])
 	}
 	return because(repeated, describeSecondCopy(r, first, second))
 }
@@ -151,7 +159,7 @@ func describeSecondCopy(r *facts.Run, first, second facts.Attempt) string {
 	case first.Fault != "" && facts.Since(first.To, first.From) >= facts.RecordingTime:
 		return "the reply came late, and the email was sent again after it"
 	}
-	return "it had been accepted, and was sent again"
+	return acceptedAndRepeated
 }
 
 // fromRivals reports whether two attempts came from two processes that were at work together. Two children, or two starts
@@ -193,10 +201,10 @@ func failedAfter(r *facts.Run, first, second facts.Attempt) []facts.Attempt {
 	})
 }
 
-// repeatedWithFailure reports whether a duplicate followed the failure of another email. That shows a batch only if the
-// same happened to an email that had never failed itself: the retry of any other may have been queued twice.
-func repeatedWithFailure(r *facts.Run, first, second facts.Attempt) bool {
-	return len(failedAfter(r, first, second)) > 0 && slices.ContainsFunc(r.Arrived(), func(d facts.Delivery) bool {
+// repeatsBystander reports whether an email that had never failed itself was sent again after the failure of another.
+// Only that proves a batch: the retry of any other email may have been queued twice.
+func repeatsBystander(r *facts.Run) bool {
+	return slices.ContainsFunc(r.Arrived(), func(d facts.Delivery) bool {
 		bystander := len(d.Copies) > 1 && r.AttemptsOf(d)[0].Fault == ""
 		return bystander && len(failedAfter(r, d.Copies[0], d.Copies[1])) > 0
 	})

@@ -1,9 +1,22 @@
 package judge
 
-import "slices"
+import (
+	"slices"
 
-// usualCauses are those of a finding's symptom that the application can have, and paging for the emails of a list.
+	"mailproof/harness/faults"
+	"mailproof/internal/apptest/facts"
+	"mailproof/reports"
+)
+
+// usualCauses are those of a finding's symptom that the application can have. A cause that fits its timeline comes
+// first, and the emails of a list also get paging.
 func (j *judgement) usualCauses(f finding) (causes []string) {
+	if j.followsOtherFailures(f) {
+		causes = append(causes, sharedFailure)
+	}
+	if j.followsLostStepReply(f) {
+		causes = append(causes, ownWrite)
+	}
 	for _, text := range f.shown().usual {
 		causes = union(causes, forFile(j.Settings, text))
 	}
@@ -17,6 +30,27 @@ func (j *judgement) usualCauses(f finding) (causes []string) {
 		return slices.Insert(causes, 0, pagedByOffset)
 	}
 	return append(causes, pagedByOffset)
+}
+
+// followsOtherFailures reports whether most duplicates of a finding's kind came after another email had failed. Among
+// the duplicates of any other cause, some do that by chance.
+func (j *judgement) followsOtherFailures(f finding) bool {
+	if f.id != repeated && f.id != batchRepeated {
+		return false
+	}
+	alike := facts.Filter(j.findings, func(other finding) bool { return other.id == f.id && other.shown() == f.shown() })
+	triggered := facts.Filter(alike, func(other finding) bool { return other.trigger != nil })
+	return 2*len(triggered) > len(alike)
+}
+
+// followsLostStepReply reports whether an email is missing, for no proved cause, after the reply to one of its steps was lost.
+func (j *judgement) followsLostStepReply(f finding) bool {
+	unprovedLoss := f.mail != nil && f.mail.What == reports.MailNotArrived && len(f.shown().usual) > 0
+	if !unprovedLoss || j.Fault != faults.StepReplyLost {
+		return false
+	}
+	_, met := j.CaseOf(f.mail.Recipient)
+	return met || f.id == jobLost // with a workload, no case names its customer
 }
 
 // mayBePaged reports whether nothing explains a missing or extra email that its recipient has not ordered. A customer

@@ -1,11 +1,14 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/faults"
+	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/record"
 )
 
@@ -83,5 +86,49 @@ func TestPagingIsACauseOfAFloodsExtraEmailToACustomer(t *testing.T) {
 		}))
 		require.Len(t, f.Causes, 1)
 		require.Equal(t, isPaged, slices.Contains(f.Causes[0].UsualCauses, pagedByOffset), subject)
+	}
+}
+
+// Each email is rejected once, so nothing proves that the failure of the other email has caused the duplicate.
+func TestADuplicateAfterAnotherFailureShowsItAndItsCause(t *testing.T) {
+	reject := func(s *story, n int) {
+		a := s.confirm(n)
+		a.Stored, a.Code, a.Reply, a.Fault = false, 451, "451", "451"
+	}
+	for name, between := range map[string][]int{"one job": {4, 5}, "a retry that is queued twice": nil} {
+		f := Judge(tell(1, Settings{Processes: true}, func(s *story) {
+			s.orders()
+			if !s.broken() {
+				s.confirmAll()
+				return
+			}
+			reject(s, 3)
+			s.confirm(3)
+			for _, n := range between {
+				reject(s, n)
+			}
+			s.confirmAll()
+		}))
+		require.Len(t, f.Causes, 1, name)
+		cause := f.Causes[0]
+		require.Equal(t, string(repeated), cause.ID, name)
+		if between == nil {
+			require.NotContains(t, cause.UsualCauses, sharedFailure)
+			continue
+		}
+		require.Equal(t, sharedFailure, cause.UsualCauses[0])
+		require.Contains(t, fmt.Sprint(cause.Emails[0].Moments), customer(4)+`: not stored, reply "451"`)
+	}
+}
+
+func TestOnlyALostReplyOfAStepHasItsOwnWriteAsACause(t *testing.T) {
+	for _, fault := range []string{faults.StepReplyLost, faults.StepFails, faults.KilledAfterStep} {
+		f := Judge(tell(1, Settings{Processes: true}, instead(func(s *story) {
+			claim := faults.Step{Process: "worker", Service: application.Postgres, Name: "INSERT claims"}
+			s.Fault = fault
+			s.Breaks = &record.Breaks{Steps: []faults.Step{claim}, Cases: []faults.Case{{Label: claim.Label(), Sends: true, Customers: []string{customer(3)}}}}
+		})))
+		require.Equal(t, string(jobLost), f.Causes[0].ID, fault)
+		require.Equal(t, fault == faults.StepReplyLost, slices.Contains(f.Causes[0].UsualCauses, ownWrite), fault)
 	}
 }
