@@ -52,6 +52,9 @@ func (r *Record) injectedCases() []Case {
 	return slices.DeleteFunc(r.AllCases(), func(c Case) bool { return c.Untried != "" })
 }
 
+// LosesStepReplies reports whether the fault of the run lets steps take place, and drops their replies.
+func (r *Record) LosesStepReplies() bool { return r.Fault == faults.StepReplyLost }
+
 // Met reports whether a customer's order met the case.
 func (p Case) Met(recipient string) bool { return met(p.Customers, recipient) }
 

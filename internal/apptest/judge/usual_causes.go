@@ -3,7 +3,6 @@ package judge
 import (
 	"slices"
 
-	"mailproof/harness/faults"
 	"mailproof/internal/apptest/facts"
 	"mailproof/reports"
 )
@@ -46,7 +45,7 @@ func (j *judgement) followsOtherFailures(f finding) bool {
 // followsLostStepReply reports whether an email is missing, for no proved cause, after the reply to one of its steps was lost.
 func (j *judgement) followsLostStepReply(f finding) bool {
 	unprovedLoss := f.mail != nil && f.mail.What == reports.MailNotArrived && len(f.shown().usual) > 0
-	if !unprovedLoss || j.Fault != faults.StepReplyLost {
+	if !unprovedLoss || !j.LosesStepReplies() {
 		return false
 	}
 	_, met := j.CaseOf(f.mail.Recipient)
