@@ -27,7 +27,7 @@ func (s Summary) CombinedTest() int {
 // label is the scenario's name in a report's table.
 func (s Scenario) label() string {
 	if s.Name == combinedScenario {
-		return combinedLabel + " (" + s.Name + ")"
+		return combinedLabel
 	}
 	return s.Name
 }
@@ -88,7 +88,7 @@ func (s Scenario) deliveredExactlyOnce() bool {
 }
 
 func (s Scenario) combinedLatency() string {
-	text := fmt.Sprintf("The p95 of the %s tickets that were timed during the faults was %s", number(s.P95.Tickets), milliseconds(s.P95.P95))
+	text := fmt.Sprintf("The p95 of its %s timed tickets was %s", number(s.P95.Tickets), milliseconds(s.P95.P95))
 	switch {
 	case s.P95.Slowest < 0:
 		return text + ", and the slowest never arrived."

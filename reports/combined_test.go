@@ -66,8 +66,8 @@ func TestTheTablesNameTheCombinedTestAndSayWhatEachScenarioDoes(t *testing.T) {
 
 	dir := write(t, chaosRun())
 	page, _, _ := strings.Cut(read(t, dir, "index.html"), "</table>")
-	require.Regexp(t, `(?s)combined test \(whole-flood\).*A campaign is sent through faults.*Replies are lost`, page)
+	require.Regexp(t, `(?s)>combined test<.*A campaign is sent through faults.*Replies are lost`, page)
 	markdown := read(t, dir, "summary.md")
-	require.Regexp(t, `\| combined test \(whole-flood\) \|.*\| a campaign is sent through faults \|`, markdown)
+	require.Regexp(t, `\| combined test \|.*\| a campaign is sent through faults \|`, markdown)
 	require.Contains(t, markdown, "waited at the first ticket: 43,751")
 }

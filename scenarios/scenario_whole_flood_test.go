@@ -33,6 +33,7 @@ func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
 			require.Equal(t, append(wholeFloodChecks(v), floodIsWhole, faultsHitTickets), s.Checks)
 			require.Equal(t, 50_000, s.schedule.Marketing)
 			require.Nil(t, s.Undelivered)
+			require.Equal(t, wholeFlood().Title, s.Title, "the report says what the scenario does")
 			require.Equal(t, 2, s.System.MailServices)
 			require.Empty(t, s.schedule.Warnings())
 		}
