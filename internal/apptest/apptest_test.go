@@ -159,15 +159,19 @@ func tryFile(t *testing.T, file application.File, faults ...string) map[string]r
 	return out
 }
 
+// runsOf counts the runs whose emails the result of a fault adds up.
+func runsOf(fault string) int {
+	if fault == "stopped" {
+		return 2
+	}
+	return 1
+}
+
 func TestLongNightlyCarefulApplicationPasses(t *testing.T) {
 	long(t)
 	for _, f := range try(t, "careful", "replies-lost", "killed-after-storing", "killed-at-random", "stopped") {
 		require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
-		runs := 1
-		if f.Name == "stopped" {
-			runs = 2
-		}
-		require.Equal(t, 12*runs, f.Arrived)
+		require.Equal(t, 12*runsOf(f.Name), f.Arrived)
 		require.NotEmpty(t, f.Witness)
 	}
 }

@@ -35,7 +35,7 @@ func TestLongCarefulContainersPass(t *testing.T) {
 			continue
 		}
 		require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
-		require.Equal(t, 12, f.Arrived)
+		require.Equal(t, 12*runsOf(name), f.Arrived)
 		require.Contains(t, f.Witness, map[string]string{"refused": "connections"}[name])
 	}
 }
