@@ -62,19 +62,18 @@ func (t *Templates) Warnings() []string {
 	return slices.Concat(t.warnings, t.sms.Warnings())
 }
 
-// leftovers returns the warnings for a file that parses. A repeated one has its first line.
+// leftovers returns the warnings for a file that parses.
 func leftovers(f templateFile) (warnings []string) {
-	seen := map[string]bool{}
 	for i, line := range strings.Split(literalText(f), "\n") {
 		for _, problem := range leftoversInLine(line) {
-			if seen[problem] {
+			warning := fmt.Sprintf("%s:%d: %s", f.path, i+1, problem)
+			if slices.Contains(warnings, warning) {
 				continue
 			}
-			if len(seen) == maxLeftovers {
+			if len(warnings) == maxLeftovers {
 				return append(warnings, fmt.Sprintf("%s:%d: further placeholders follow, which are not listed", f.path, i+1))
 			}
-			seen[problem] = true
-			warnings = append(warnings, fmt.Sprintf("%s:%d: %s", f.path, i+1, problem))
+			warnings = append(warnings, warning)
 		}
 	}
 	return warnings

@@ -80,7 +80,8 @@ func TestOrdinaryTextIsNoWarning(t *testing.T) {
 }
 
 func TestWarningsAreLimited(t *testing.T) {
-	require.Len(t, warningsOf(t, withHTML(strings.Repeat("*|FNAME|*\n", 30))), 1)
+	require.Len(t, warningsOf(t, withHTML(strings.Repeat("*|FNAME|* ", 30))), 1)
+	require.Len(t, warningsOf(t, withHTML(strings.Repeat("*|FNAME|*\n", 3))), 3, "each line needs its own fix")
 	var page strings.Builder
 	for i := range 30 {
 		fmt.Fprintf(&page, "*|F%d|*\n", i)
