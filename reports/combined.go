@@ -80,7 +80,8 @@ func (s Scenario) combinedOutcomes() string {
 
 // deliveredExactlyOnce reports a passed variant in which each email arrived once, unless its customer cancelled it.
 func (s Scenario) deliveredExactlyOnce() bool {
-	all, log := s.Outcomes.Plus(s.Marketing), s.PostfixLog
+	all := s.Outcomes.Plus(s.Marketing)
+	log := s.PostfixLog
 	if s.Verdict != verify.Pass || log == nil || log.Required == 0 {
 		return false
 	}

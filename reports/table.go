@@ -27,7 +27,8 @@ func Table(w io.Writer, s Summary, colours bool, width int) {
 		rows = append(rows, tableRow{paint(sc.Verdict, colours) + " " + visible.Text(s.variant(sc)), shown.figures(sc.row())})
 		if i == s.CombinedTest() && sc.Marketing.Confirmed > 0 {
 			rows = append(rows, tableRow{"       its marketing", shown.figures(sc.marketingRow())})
-			rest, restLabel = s.without(i), "     others' marketing"
+			rest = s.without(i)
+			restLabel = "     others' marketing"
 		}
 	}
 	if _, marketing := rest.totals(); marketing.Confirmed > 0 {

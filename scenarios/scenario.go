@@ -521,7 +521,8 @@ func (s Scenario) of(v Variant, seed uint64) Scenario {
 	if err != nil {
 		panic(err) // a test draws the schedules of many seeds
 	}
-	drawn.schedule, drawn.Title = schedule, s.Title
+	drawn.schedule = schedule
+	drawn.Title = s.Title
 	drawn.Checks = append(drawn.Checks, s.validity...)
 	return drawn
 }

@@ -85,7 +85,7 @@ func TestOnlyAnObstacleOnItsWayExcusesALateCancellation(t *testing.T) {
 		{name: "Postgres stalls", obstacle: func(w *world) { w.breaks(evidence.Stalled, evidence.Postgres, time.Minute) }, allowed: 25 * second},
 		{name: "a rebalance", obstacle: func(w *world) { w.breaks(evidence.Changed, evidence.Kafka, time.Minute) }, allowed: 35 * second},
 		{name: "a queue is stopped", obstacle: func(w *world) { w.breaks(evidence.Stalled, evidence.RabbitMQ, time.Minute) }, allowed: 45 * second},
-		{name: "an outage begins late", obstacle: func(w *world) { w.pass(10 * second).breaks(evidence.Stalled, evidence.Postgres, time.Minute) }, allowed: 15 * second},
+		{name: "an outage begins late", obstacle: func(w *world) { w.pass(10*second).breaks(evidence.Stalled, evidence.Postgres, time.Minute) }, allowed: 15 * second},
 		{name: "a notifyd restarts", obstacle: func(w *world) { w.restarts("killed", 3*second, "notifyd-1") }, allowed: 21 * second},
 		{name: "it restarts, and never gets ready", obstacle: func(w *world) { w.process("notifyd-1", "killed"); w.process("notifyd-1", "started") }, allowed: 26 * second},
 		{name: "a notifyd stays dead, and the other takes over", obstacle: func(w *world) { w.process("notifyd-1", "killed") }, allowed: 66 * second},

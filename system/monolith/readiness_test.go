@@ -19,7 +19,7 @@ func TestNotReadyWhilePostgresRefusesOrders(t *testing.T) {
 	readiness := func() int {
 		resp, err := http.Get(s.url + "/readyz")
 		require.NoError(t, err)
-		defer resp.Body.Close()
+		defer func() { _ = resp.Body.Close() }()
 		return resp.StatusCode
 	}
 	s.exec(`CREATE FUNCTION disk_full() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'No space left' USING ERRCODE = '53100'; END $$;
@@ -51,7 +51,7 @@ func TestLongAReadOnlyDatabaseReachesTheWebhookAndThePage(t *testing.T) {
 		return func() bool {
 			resp, err := http.Get(s.url + "/support/")
 			require.NoError(t, err)
-			defer resp.Body.Close()
+			defer func() { _ = resp.Body.Close() }()
 			page, err := io.ReadAll(resp.Body)
 			require.NoError(t, err)
 			return strings.Contains(string(page), text)

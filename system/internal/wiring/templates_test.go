@@ -21,7 +21,7 @@ func TestBothProgramsWarnOfAPlaceholderAtTheirStart(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "hello.en.txt"), []byte(`{{define "subject"}}Hi *|FNAME|*{{end}}{{define "body"}}Text{{end}}`), 0o644))
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	defer taken.Close()
+	defer func() { _ = taken.Close() }()
 	for prefix, err := range check(t, "TEMPLATES="+dir+";HTTP_ADDR="+taken.Addr().String()) {
 		require.NoError(t, err, prefix)
 	}
