@@ -93,12 +93,21 @@ func (n *nests) addUnvisited(most int, stopServers bool) {
 	}
 }
 
-// leastFirst sorts faults that were never injected first, the others by their visits, and equal ones by chance.
+// leastFirst sorts faults by their rank, then by their visits, and equal ones by chance.
 func (n *nests) leastFirst(all []string, visits func(string) int) {
 	n.r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	slices.SortStableFunc(all, func(a, b string) int {
-		return cmp.Or(min(1, len(n.Planned[a]))-min(1, len(n.Planned[b])), visits(a)-visits(b))
-	})
+	slices.SortStableFunc(all, func(a, b string) int { return cmp.Or(n.rank(a)-n.rank(b), visits(a)-visits(b)) })
+}
+
+// rank puts the faults first that were never injected, and among them those that no other group will inject.
+func (n *nests) rank(name string) int {
+	switch {
+	case len(n.Planned[name]) > 0:
+		return 2
+	case kind(name).Group != faults.GroupNested:
+		return 1
+	}
+	return 0
 }
 
 // add adds an outer fault that lasts longer than usual by more. Inside it, the allowed fault with the

@@ -156,6 +156,23 @@ func TestMonolithdUsesRabbitMQOnlyWhereThatRuns(t *testing.T) {
 	}
 }
 
+func TestTheFirstSchedulesHaveEachFaultThatStopsNoServer(t *testing.T) {
+	t.Parallel()
+	for _, monolith := range []bool{false, true} {
+		for seed := range uint64(10) {
+			plan := Plan{Seed: seed, Monolith: monolith, Planned: Coverage{}}
+			for range groups {
+				plan.Next()
+			}
+			for _, name := range scenarios.ScheduledFaults(monolith) {
+				if kind(name).Needs&catalogue.NeedsServers == 0 {
+					require.NotEmpty(t, plan.Planned[name], "%s is in no group with seed %d", name, seed)
+				}
+			}
+		}
+	}
+}
+
 func TestLongEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-long runs it")
@@ -166,11 +183,6 @@ func TestLongEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
 		for n := range 3 * len(fields(monolith)) {
 			_, err := plan.Next().Scenario("schedule")
 			require.NoError(t, err)
-			for _, name := range scenarios.ScheduledFaults(monolith) {
-				if n == len(groups)-1 && kind(name).Needs&catalogue.NeedsServers == 0 {
-					require.Contains(t, plan.Planned, name, "it is in no group")
-				}
-			}
 			if n == faults {
 				require.Len(t, plan.Planned, faults)
 			}
