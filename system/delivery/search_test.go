@@ -3,6 +3,7 @@ package delivery
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"math/bits"
 	"slices"
 	"strings"
@@ -105,6 +106,7 @@ type search struct {
 	flags
 	seen  map[world]int32
 	queue []node
+	taken map[string]bool // the names of the steps that have changed a state
 }
 
 type node struct {
@@ -128,12 +130,16 @@ type step struct {
 func (s *search) run() (states int, violation string) {
 	start := world{row: rowmodel.Row{SMS: s.sms}, leases: 0xff}
 	s.seen = map[world]int32{start: 0}
+	s.taken = map[string]bool{}
 	s.queue = []node{{w: start, parent: -1}}
 	var steps []step
 	for i := 0; i < len(s.queue); i++ {
 		steps = s.steps(s.queue[i].w, steps[:0])
 		for _, st := range steps {
 			to := s.normal(st.to)
+			if to != s.queue[i].w {
+				s.taken[st.name] = true
+			}
 			if st.wrong == "" {
 				if _, ok := s.seen[to]; ok {
 					continue // and was checked when it was new
@@ -642,15 +648,16 @@ func TestLongSearchFindsNoViolation(t *testing.T) {
 	}
 	t.Parallel()
 	begin, total := time.Now(), 0
-	steps, statuses := map[string]int{}, map[string]int{}
+	taken := map[string]bool{}
+	statuses := map[string]int{}
 	for _, c := range worlds() {
 		t.Run(c.name, func(t *testing.T) {
 			start := time.Now()
 			s := newSearch(c.policy, c.flags)
 			states, violation := s.run()
 			require.Empty(t, violation)
+			maps.Copy(taken, s.taken)
 			for _, n := range s.queue {
-				steps[n.name]++
 				statuses[rowmodel.Names[n.w.row.Status]]++
 			}
 			total += states
@@ -667,7 +674,7 @@ func TestLongSearchFindsNoViolation(t *testing.T) {
 		"absent_failed", "absent_sending", "await_evidence", "claim (by an earlier release)",
 		"lease passes", "worker: crashes", "worker: dot", "server: stored, nobody listens",
 	} {
-		require.NotZero(t, steps[name], "no state was reached by %q", name)
+		require.True(t, taken[name], "%q changed no state", name)
 	}
 	for _, status := range rowmodel.Names {
 		require.NotZero(t, statuses[status], "%s was never reached", status)
