@@ -10,7 +10,7 @@ import (
 
 func TestOnMacOSATargetNamesTheCommandThatDoesItsJob(t *testing.T) {
 	for target, want := range map[string]string{
-		"chaos":   "Dockerfile .\ndocker run --rm -it -v \"$PWD:/work\" mailproof chaos --search 2m --seed 7\n",
+		"chaos":   "Dockerfile .\ndocker run --rm -it -v \"$PWD:/work\" mailproof chaos --search-groups --seed 7\n",
 		"gate":    " mailproof gate --seed 7\n",
 		"demo":    "--cap-add SYS_ADMIN",
 		"test":    "-bookworm make test SEED='7'\n",

@@ -23,6 +23,7 @@ func (s Summary) Conclusion() []string {
 		sentences = append(sentences, "The search is unfinished: "+s.Search.Line()+".")
 	} else if s.Search != nil {
 		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+s.Search.Line()+".")
+		sentences = append(sentences, s.Search.notTried()...)
 	}
 	return sentences
 }

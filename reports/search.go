@@ -93,6 +93,20 @@ func (s *Search) Line() string {
 	return strings.Join(words, "; ")
 }
 
+// maxNamed is how many kinds of fault a conclusion names.
+const maxNamed = 12
+
+// notTried is a sentence about the kinds of fault that took no effect, if there are any. A search that has failed ends early.
+func (s *Search) notTried() []string {
+	switch {
+	case len(s.NotTried) == 0 || s.Verdict == verify.Fail:
+		return nil
+	case len(s.NotTried) > maxNamed:
+		return []string{"The report names the kinds that were not tried."}
+	}
+	return []string{"Not tried: " + strings.Join(s.NotTried, ", ") + "."}
+}
+
 func markdownSearch(b *strings.Builder, s *Search) {
 	fmt.Fprintf(b, "\n## Search: %s\n\n%s.\n\n", s.Verdict, Markdown(capital(s.Line())))
 	if len(s.NotTried) > 0 {

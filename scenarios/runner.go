@@ -172,22 +172,35 @@ func summarize(sum reports.Summary, results []*reports.Scenario) reports.Summary
 	return sum
 }
 
-// runAll runs every variant. After those that go first, those that mostly wait run during the whole time, and the others
-// in parallel, as far as the machine has room. Then come those that need the whole machine, and
+// runAll runs every variant. Once those that go first have their timed tickets, those that mostly wait run during the
+// whole time, and the others in parallel, as far as the machine has room. Then come those that need the whole machine, and
 // last those with faults in the shared servers.
 func (r *Runner) runAll(ctx context.Context, places []place, run func(place, cues)) {
 	turns := map[turn][]place{}
 	for _, p := range places {
 		turns[p.turn()] = append(turns[p.turn()], p)
 	}
+	var first sync.WaitGroup
 	for _, p := range turns[beforeAll] {
-		run(p, cues{})
+		first.Wait()
+		measured := make(chan struct{})
+		release := sync.OnceFunc(func() { close(measured) })
+		var c cues
+		if r.Parallel > 1 {
+			c.ticketsArrived = release
+		}
+		first.Go(func() {
+			run(p, c)
+			release()
+		})
+		<-measured
 	}
 	var waiting sync.WaitGroup
 	for _, p := range turns[throughout] {
 		waiting.Go(func() { run(p, cues{}) })
 	}
 	r.runTogether(ctx, r.inOrder(turns[withOthers], turns[throughout]), run)
+	first.Wait()
 	single := inTurn{run: run, overlaps: r.Parallel > 1}
 	for _, p := range turns[alone] {
 		single.next(p)

@@ -103,6 +103,7 @@ func (env *Env) Site() faults.Site {
 		Log: env.log, Webhooks: env.webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
 		SMS: env.sms, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe, Cancellers: env.cancellers,
 		Desk: desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens, MailTopic: mailTopic,
+		SubmitTwice: env.submitTwice, RepeatCancellations: env.repeatCancellations,
 	}
 }
 

@@ -7,6 +7,8 @@ type cues struct {
 	started   func() // the system is ready; the load begins when this returns
 	loadEnded func() // the customers and the faults are done
 	stopped   func() // the system is gone, and only the evaluation is left
+	// ticketsArrived: the mail server has each ticket of the load, and the variant mostly waits for a lease.
+	ticketsArrived func()
 }
 
 func cue(f func()) {

@@ -45,3 +45,28 @@ func TestTheGateRunsTheVariantsOfAScenarioOneAfterAnother(t *testing.T) {
 	sum, _ := runAll(t, t.TempDir(), nil, GateScenarios([]Scenario{s}, []Criterion{{Scenario: s.Name}})...)
 	require.Equal(t, verify.Invalid, sum.Verdict, "without company, there is no second try")
 }
+
+func TestOtherVariantsStartWhenTheTimedTicketsOfTheFirstHaveArrived(t *testing.T) {
+	for parallel, want := range map[int][]string{
+		1: {"tickets", "result of first", "other", "alone"},
+		4: {"tickets", "other", "result of first", "alone"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := &callLog{}
+			places := []place{{scenario: Scenario{Name: "other"}}, {scenario: Scenario{Name: "alone", Alone: true}}, {scenario: Scenario{first: true}}}
+			(&Runner{Parallel: parallel}).runAll(t.Context(), places, func(p place, c cues) {
+				if !p.scenario.first {
+					log.add(p.scenario.Name)
+					return
+				}
+				cue(c.loadEnded)
+				time.Sleep(time.Second)
+				log.add("tickets")
+				cue(c.ticketsArrived)
+				time.Sleep(time.Minute)
+				log.add("result of first")
+			})
+			require.Equal(t, want, log.calls)
+		})
+	}
+}

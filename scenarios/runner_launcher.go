@@ -197,7 +197,7 @@ func (l *InfraLauncher) binariesFor(ctx context.Context, spec EnvSpec) (targets.
 	var kind string
 	cfg := targets.BuildConfig{Overlay: l.overlay}
 	switch {
-	case spec.System.CrashPoints:
+	case spec.System.CrashPoints || spec.System.Env[failpoints] != "":
 		kind, cfg.Tags = "crash", []string{"failpoint"}
 	case len(spec.System.Clocks) > 0:
 		kind, cfg.ShiftableClock = "clock", true

@@ -210,6 +210,12 @@ func (x *variantRun) meta() *evidence.Meta {
 	if policy := s.System.Env[marketingPolicy]; policy != "" {
 		meta.Params[evidence.ParamMarketingPolicy] = policy
 	}
+	if s.System.shortTimers {
+		meta.Params[evidence.ParamShortTimers] = "true"
+	}
+	if s.System.kafkaBatch > 0 {
+		meta.Params[evidence.ParamKafkaBatch] = strconv.Itoa(s.System.kafkaBatch)
+	}
 	if s.System.postfixLog {
 		meta.Params[evidence.ParamPostfixLog] = "true"
 	}

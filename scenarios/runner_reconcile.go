@@ -3,7 +3,9 @@ package scenarios
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -33,12 +35,53 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 		defer close(resolved)
 		err = x.awaitResolved(ctx)
 	}()
+	var watching sync.WaitGroup
+	if x.cues.ticketsArrived != nil {
+		awaited := x.timedKeys()
+		watching.Go(func() { x.cueOnArrival(awaited, resolved) })
+	}
 	x.clients.drive(ctx, x.clock(), customers, resolved)
 	<-resolved
+	watching.Wait()
 	if reader := x.env.reader.process; !reader.Running() {
 		x.findings.find(verify.Fail, "no-crash", "", fmt.Sprintf("the log reader ended by itself with %v; see %s", reader, readerOutputFile))
 	}
 	return err
+}
+
+// timedKeys are those of the tickets of the load's customers who have confirmed, and do not cancel.
+func (x *variantRun) timedKeys() map[string]bool {
+	confirmed := map[string]bool{}
+	for _, id := range x.states.lastConfirmed(math.MaxInt) {
+		confirmed[id] = true
+	}
+	keys := map[string]bool{}
+	for _, b := range x.plan.DuringFaults {
+		if confirmed[b.ID] && len(b.Then) == 0 {
+			keys[x.env.Target.Key(b.ID, 1)] = true
+		}
+	}
+	return keys
+}
+
+// cueOnArrival gives the cue once the mail server has stored an email for each of the keys, unless the phase ends first.
+func (x *variantRun) cueOnArrival(awaited map[string]bool, ended <-chan struct{}) {
+	for {
+		for _, a := range x.env.Mail.Ledger() {
+			if a.Stored {
+				delete(awaited, a.Key)
+			}
+		}
+		if len(awaited) == 0 {
+			x.cues.ticketsArrived()
+			return
+		}
+		select {
+		case <-ended:
+			return
+		case <-time.After(time.Second):
+		}
+	}
 }
 
 // unresolvedSQL leaves out the attempts of the phase's own tickets, of which a slow system always has one under way.

@@ -111,7 +111,7 @@ type Scenario struct {
 	schedule *Schedule     // that Drawn returned
 	waiting  int           // marketing emails that must wait while tickets are measured
 	p95Limit time.Duration // of all tickets; 0 means none
-	first    bool          // it runs alone, before all others
+	first    bool          // it runs before all others, and alone until its timed tickets have arrived
 	serial   bool          // its variants never run beside each other
 	// validity names the checks that a drawn schedule gets in addition to its own.
 	validity []string
@@ -216,6 +216,8 @@ type System struct {
 	postfixLog   bool   // a [logReader] runs beside the system
 	readsLogLate bool   // the write-ahead log is read after the load, from which it would take CPU time
 	overLimit    string // what a connection above Connections gets
+	shortTimers  bool   // it has [Schedule.Timers]
+	kafkaBatch   int    // see [evidence.ParamKafkaBatch]; 0: no backlog is planned
 }
 
 // Load is the open-loop workload: arrivals keep their schedule whatever the
@@ -373,11 +375,11 @@ func All(d Draw) []Scenario {
 }
 
 // Short names the scenarios of "make chaos": the combined test, T6.1 to T6.8 except T6.6 (marketing-flood), and those that
-// find defects which no other scenario finds. The search that follows them has the faults of lost-commit-reply.
+// find defects which no other scenario finds. The search that follows them has the faults of the others.
 func Short() []string {
 	return []string{
 		wholeFloodName, "duplicate-events", "kill-mid-send", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "lost-reply", "dlq-replay",
-		"mail-server-down", "cancel-races", "expired-lease", "malformed-events", "provider-limits-short", "provider-failover",
+		"mail-server-down", "cancel-races", "provider-limits-short", "provider-failover",
 	}
 }
 

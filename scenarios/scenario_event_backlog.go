@@ -122,7 +122,7 @@ func (b *backlogOfEvents) inject(ctx context.Context, name string, victim faults
 	if err := b.slowDown(ctx, slowHoldsSeconds); err != nil {
 		return faults.Witness{}, err
 	}
-	if err := b.produceBacklog(ctx); err != nil {
+	if err := b.env.produceCancellations(ctx, b.cancelled, backlogEvents); err != nil {
 		return faults.Witness{}, err
 	}
 	if err := b.awaitStored(ctx, b.sell(ctx, "before-"+name)); err != nil {
@@ -190,20 +190,21 @@ func awaitInBacklog(ctx context.Context, what string, done func() bool) error {
 	return wait.Missed(fmt.Errorf("not within %s: %s", backlogTimeout, what))
 }
 
-func (b *backlogOfEvents) produceBacklog(ctx context.Context) error {
-	records := make([]*kgo.Record, backlogEvents)
+// produceCancellations repeats the cancellations of these bookings, in so many events.
+func (env *Env) produceCancellations(ctx context.Context, cancelled []Booking, events int) error {
+	records := make([]*kgo.Record, events)
 	for i := range records {
-		booking := b.cancelled[i%len(b.cancelled)]
+		booking := cancelled[i%len(cancelled)]
 		event := bookingEvent()
 		event["event_type"] = "BookingCancelled"
 		event["event_id"] = "backlog-of-" + booking.ID
 		event["booking_id"] = booking.ID
-		event["dedupe_key"] = b.env.Target.Key(booking.ID, 1)
+		event["dedupe_key"] = env.Target.Key(booking.ID, 1)
 		event["data"] = map[string]any{"recipient": booking.Recipient}
 		records[i] = kgo.KeyStringRecord(booking.ID, encode(event))
 		records[i].Headers = []kgo.RecordHeader{{Key: evidence.HeaderProducer, Value: []byte("customer")}}
 	}
-	producer, err := kgo.NewClient(kgo.SeedBrokers(b.env.Brokers...), kgo.DefaultProduceTopic(b.env.Topic))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(env.Brokers...), kgo.DefaultProduceTopic(env.Topic))
 	if err != nil {
 		return err
 	}

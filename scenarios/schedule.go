@@ -56,6 +56,10 @@ type Schedule struct {
 	// P95Limit is for all tickets that are not cancelled, whatever faults they meet. 0 means 5 s beside
 	// a whole campaign, and otherwise no such limit.
 	P95Limit Duration `json:"p95_limit,omitzero"`
+	// Timers and BatchSizes lower those of bookingd and notifyd, so that a short outage and few customers cross them.
+	// docs/harness/write-a-scenario.md lists their names.
+	Timers     map[string]Duration `json:"timers,omitempty"`
+	BatchSizes map[string]int      `json:"batch_sizes,omitempty"`
 
 	generated     *generatedCustomers // in place of Customers
 	ignoredFields []string            // the warnings about its file
@@ -263,7 +267,7 @@ func (s Schedule) problem() error {
 	if s.Backup && (s.HTTP() || s.Needs(faults.NeedsDesk)) {
 		return errors.New("backup needs an SMTP variant, and no fault in which an operator acts: operators see only the primary's emails")
 	}
-	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem()); err != nil {
+	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem(), s.thresholdsProblem()); err != nil {
 		return err
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
@@ -407,7 +411,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 			})
 		}
 	}
-	system.NeedsSweeper = s.Needs(faults.NeedsDesk)
+	system.NeedsSweeper = s.Needs(faults.NeedsDesk | faults.NeedsSweeper)
 	if s.Marketing > 0 {
 		scenario.FaultNames = []string{faultFlood}
 	}
@@ -455,6 +459,7 @@ func (s Schedule) system() (system System) {
 	if s.NoSweeper {
 		maps.Copy(system.Env, withoutSweeper())
 	}
+	s.withThresholds(&system)
 	return system
 }
 

@@ -61,6 +61,10 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf("the mail server of variant %s does not have the fault %s", s.Variant, name)
 	case s.NoSweeper && k.Needs&faults.NeedsDesk != 0:
 		return fmt.Errorf("the fault %s cannot run with no_sweeper: a command that is interrupted leaves its email to the sweeper", name)
+	case s.NoSweeper && k.Needs&faults.NeedsSweeper != 0:
+		return fmt.Errorf("the fault %s cannot run with no_sweeper: only the sweeper replaces the lost messages", name)
+	case !s.OneSender && k.Needs&faults.NeedsOneSender != 0:
+		return fmt.Errorf(`the fault %s needs "one_sender": true, because Kafka moves only the offsets of an empty group`, name)
 	}
 	return nil
 }
@@ -73,6 +77,9 @@ var scheduleCounterparts = map[string]string{
 	"killed-at-random":           "mail-service-killed",
 	"kill-while-held":            faultKilledAfterStoring,
 	"rabbitmq-connections-reset": "rabbitmq-connections-cut",
+	"rewind":                     "offsets-reset",
+	"terminated-twice":           "mail-service-stopped-twice",
+	"instance-stopped":           "mail-service-down",
 }
 
 // unknownFault is the error for a name that no schedule can have.

@@ -19,13 +19,16 @@ func (s Schedule) queueProblem(f Scheduled) error {
 	if f.Name != faultQueueStopped {
 		return fmt.Errorf("only %s takes a queue", faultQueueStopped)
 	}
-	queues := targets.QueueNames(s.lanes(), s.system().RetryDelays)
+	queues := s.Queues()
 	if !slices.Contains(queues, f.Queue) {
 		return fmt.Errorf("this schedule's notifyd has no queue %q%s (with its retry delays, it has %s)",
 			f.Queue, spelling.Suggest(f.Queue, slices.Values(queues)), strings.Join(queues, ", "))
 	}
 	return nil
 }
+
+// Queues returns the names of the queues that notifyd has in this schedule.
+func (s Schedule) Queues() []string { return targets.QueueNames(s.lanes(), s.system().RetryDelays) }
 
 // lanes returns the lanes that notifyd has in this schedule. Those of requests need templates.
 func (s Schedule) lanes() []string {

@@ -69,7 +69,7 @@ func TestAFaultThatNoScheduleHasIsRefusedWithItsOwner(t *testing.T) {
 	require.ErrorContains(t, unknownFault("worker-lost", nil), `only in "mailproof test"`)
 	for name, counterpart := range scheduleCounterparts {
 		require.ErrorContains(t, Schedule{}.faultProblem(Scheduled{Name: name}), "instead")
-		require.NoError(t, Schedule{}.faultProblem(Scheduled{Name: counterpart}))
+		require.NoError(t, Schedule{OneSender: true}.faultProblem(Scheduled{Name: counterpart}))
 	}
 }
 

@@ -42,6 +42,8 @@ type chaosFlags struct {
 	env        []string
 	search     time.Duration
 	verbose    bool
+	// searchGroups adds a search of each group of faults.
+	searchGroups bool
 	// simulated is what the simulation of "make chaos" has found.
 	simulated string
 	// warnings name what the run ignores.
@@ -73,11 +75,12 @@ emails beside tickets, with kills, lost replies and reordered cancellations. --a
 random-input ("mailproof fuzz") and the crash table ("mailproof crash-table").
 A scenario runs once under each of its policies: these are its variants. Several variants
 run in parallel. One that has no verdict in a parallel run, for example because it missed a
-time limit, runs again alone. --search adds a search on the same servers to the run.
+time limit, runs again alone. --search and --search-groups add a search on the same servers.
 --resume continues an interrupted run: it keeps the finished variants and runs the others
 with the same seed.`,
 		Example: `  mailproof chaos                               the most important scenarios
-  mailproof chaos --search 2m                   the same, then a search: as in "make chaos"
+  mailproof chaos --search-groups               the same, then each group of faults: as in "make chaos"
+  mailproof chaos --search 2m                   the same scenarios, then a search of two minutes
   mailproof chaos --all                         all but random-input and the crash table
   mailproof chaos --resume runs/latest          resume an interrupted run
   mailproof chaos --scenario kill-mid-send      one scenario, under each of its policies
@@ -133,6 +136,7 @@ Tests of the harness itself. Each must end as invalid:
 	flags.BoolVar(&f.noTraffic, "no-traffic", false, "self-test: no client makes an operation")
 	providerFlag(cmd, &f.provider)
 	flags.Var((*duration.Flag)(&f.search), "search", "after the scenarios, search for this long, as \"mailproof search\" does")
+	flags.BoolVar(&f.searchGroups, "search-groups", false, "after the scenarios, run each group of faults once, as \"mailproof search --groups\" does")
 	flags.StringVar(&f.simulated, "simulated", "", "the summary of a simulation, to repeat above that of this run; \"make chaos\" sets it")
 	verboseFlag(cmd, &f.verbose)
 	systemFlags(cmd, &f.overlay, &f.env)
@@ -189,6 +193,7 @@ func (f chaosFlags) args(variants ...string) []string {
 		variants = f.scenarios
 	} else {
 		f.all, f.search = false, 0
+		f.searchGroups = false
 	}
 	search := ""
 	if f.search > 0 {
@@ -198,7 +203,8 @@ func (f chaosFlags) args(variants ...string) []string {
 		f.provider = ""
 	}
 	return typed("--all", f.all, "--scenario", variants, "--real-delays", f.realDelays, "--disable-fault", f.disabled,
-		"--no-traffic", f.noTraffic, "--provider", f.provider, "--overlay", f.overlay, "--env", f.env, "--search", search, "--seed", f.seed)
+		"--no-traffic", f.noTraffic, "--provider", f.provider, "--overlay", f.overlay, "--env", f.env, "--search", search,
+		"--search-groups", f.searchGroups, "--seed", f.seed)
 }
 
 func (f chaosFlags) validate() error {
@@ -240,11 +246,23 @@ func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) erro
 	if err := (&scenarios.Runner{Seed: f.seed, DisabledFaults: f.disabled}).CheckDisabledFaults(chosen); err != nil {
 		return usage(fmt.Errorf("--disable-fault: %w", err))
 	}
-	if f.search > 0 {
+	if f.searches() {
 		f.then = f.searchAfter(binary)
 	}
 	_, err = runScenarios(ctx, binary, f, chosen, out)
 	return err
+}
+
+func (f chaosFlags) searches() bool { return f.search > 0 || f.searchGroups }
+
+// groupsExpected is how long the groups of faults take on two cores.
+const groupsExpected = 5 * time.Minute
+
+func (f chaosFlags) searchExpected() time.Duration {
+	if f.searchGroups {
+		return max(f.search, groupsExpected)
+	}
+	return f.search
 }
 
 // variantsAtOnce is how many variants run at a time, if the machine has room.
@@ -276,13 +294,14 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	show.line("seed %d, evidence in %s", f.seed, dir)
 	show.line("the same again: %s", f.again(binary))
 	if f.resume == "" {
-		show.line("on an idle machine this takes about %.0f min", max(1, (expected(chosen)+f.search).Minutes()))
+		show.line("on an idle machine this takes about %.0f min", max(1, (expected(chosen)+f.searchExpected()).Minutes()))
 	}
 	show.changingStep(show.starting)
 	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{
 		LogDir: filepath.Join(dir, "nodes"), Provider: f.provider, Overlay: f.overlay, Env: f.env,
 		Monolith:   scenarios.NeedPostgresOnly(chosen),
 		SameSystem: soFar.System, Progress: show.Server,
+		NoJoinDelay: f.searchGroups, // each group starts the system anew
 	})
 	if err != nil {
 		show.end()
@@ -304,7 +323,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	if f.command == nil {
 		soFar.Args = f.args()
 	}
-	if f.search > 0 && soFar.Search == nil {
+	if f.searches() && soFar.Search == nil {
 		soFar.Search = &reports.Search{Verdict: verify.Undecided, Reason: "it has not run yet", Left: true}
 	}
 	runner := scenarios.Runner{

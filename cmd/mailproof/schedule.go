@@ -19,7 +19,7 @@ import (
 
 // runSchedule is "chaos --schedule".
 func (f chaosFlags) runSchedule(cmd *cobra.Command, binary string) error {
-	for _, flag := range []string{"scenario", "all", "target", "real-delays", "disable-fault", "no-traffic", "search"} {
+	for _, flag := range []string{"scenario", "all", "target", "real-delays", "disable-fault", "no-traffic", "search", "search-groups"} {
 		if cmd.Flags().Changed(flag) {
 			return usage(fmt.Errorf("the file of --schedule says what runs; leave out --%s", flag))
 		}

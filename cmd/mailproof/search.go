@@ -41,6 +41,7 @@ type searchFlags struct {
 	overlay        string
 	env            []string
 	coverage       bool
+	groups         bool
 	verbose        bool
 	shrinkSchedule bool      // --shrink was given
 	keepsLate      bool      // a schedule that only misses a time limit is not shrunk
@@ -69,6 +70,7 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 		Example: `  mailproof search mailproof.yaml --for 10m        your application
   mailproof search                                 ten minutes
   mailproof search --for 2h --seed 7
+  mailproof search --groups                        each group of faults once, as in "make chaos"
   mailproof search --target monolith
   mailproof search --coverage                      both targets, and the code that they did not run
   mailproof search --schedule runs/search/latest/found/schedule.json
@@ -91,6 +93,9 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 			if f.coverage && !cmd.Flags().Changed("target") {
 				f.target = both
 			}
+			if f.groups && !cmd.Flags().Changed("for") {
+				f.length = 0
+			}
 			if err := f.validate(); err != nil {
 				return usage(err)
 			}
@@ -106,6 +111,7 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 	flags := cmd.Flags()
 	f.length = 10 * time.Minute
 	flags.Var((*duration.Flag)(&f.length), "for", "how long to search")
+	flags.BoolVar(&f.groups, "groups", false, "run each group of faults once, however long that takes; with --for, go on until that time is over")
 	f.shrink = shrinkFor
 	flags.Var((*duration.Flag)(&f.shrink), "shrink", "how long to shrink a schedule that fails")
 	seedFlag(cmd, &f.seed, "seed of the first schedule (default: a new one)")
@@ -139,6 +145,8 @@ func (f searchFlags) validate() error {
 		return errors.New("--coverage measures the source as it is, not a mutant: leave out --overlay")
 	case f.coverage && f.schedule != "":
 		return errors.New("--coverage measures a search: leave out --schedule")
+	case f.groups && f.schedule != "":
+		return errors.New("--groups draws its own schedules: leave out --schedule")
 	}
 	return errors.Join(validTarget(f.target), chaosFlags{provider: provider.Auto, overlay: f.overlay, env: f.env}.validate())
 }
@@ -162,7 +170,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	show := newProgress(out, nil).watch(ctx, f.verbose)
 	defer show.end()
 	show.warn(envWarnings(f.env, servicesOf(f.target)))
-	show.line("seed %d, %s, folder %s", f.seed, f.length, dir)
+	show.line("seed %d, %s, folder %s", f.seed, f.extent(), dir)
 	cfg := scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == monolith, Overlay: f.overlay, Env: f.env}
 	cfg.NoJoinDelay = true // each schedule starts the system anew
 	var code *countedCode
@@ -187,7 +195,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	if code != nil {
 		err = errors.Join(err, code.save(dir, result))
 	}
-	again := typed("--for", f.length.String(), "--target", f.target, "--coverage", f.coverage, "--overlay", f.overlay, "--env", f.env, "--seed", f.seed)
+	again := typed("--groups", f.groups, "--for", f.length.String(), "--target", f.target, "--coverage", f.coverage, "--overlay", f.overlay, "--env", f.env, "--seed", f.seed)
 	sum := reports.Summary{
 		Program: version(), Format: reports.Format, Verdict: result.Verdict, Search: result, Seed: f.seed, RunID: filepath.Base(dir), Versions: infra.Versions(),
 		Seconds: time.Duration(evidence.Now() - began).Seconds(), Command: binary + " search " + strings.Join(again, " "),
@@ -195,6 +203,17 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	_ = save(dir, sum) // a second Ctrl-C may come while the servers stop; report says what went wrong
 	err = errors.Join(err, show.stopServers(ctx, infra))
 	return errors.Join(report(out, chaosFlags{verbose: f.verbose}, binary, dir, sum), err)
+}
+
+// extent says how much is searched.
+func (f searchFlags) extent() string {
+	switch {
+	case !f.groups:
+		return f.length.String()
+	case f.length == 0:
+		return "each group of faults"
+	}
+	return "each group of faults, and at least " + f.length.String()
 }
 
 // searchPart is the search of one target.
@@ -235,6 +254,7 @@ func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Lau
 	began := time.Now()
 	s := search.New(on)
 	s.Monolith = f.target == monolith
+	s.EveryGroup = f.groups
 	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, f.seed, schedulesAtOnce(), coverage, f.coverageFile()
 	var last atomic.Pointer[search.Progress]
 	last.Store(&search.Progress{})
@@ -276,6 +296,9 @@ func (f searchFlags) story(ctx context.Context, s *search.Search, found *search.
 // searching is the step of a search. Schedules that have begun run on after its time.
 func searching(p search.Progress, left time.Duration) string {
 	text := fmt.Sprintf("searching: %d schedules done, %d emails, %d faults; ", p.Schedules, p.Emails, p.Faults)
+	if p.GroupsLeft > 0 {
+		return text + fmt.Sprintf("groups of faults left: %d", p.GroupsLeft)
+	}
 	if left < time.Second {
 		return text + "waiting for the last schedules"
 	}
@@ -289,7 +312,7 @@ func (f chaosFlags) searchAfter(binary string) afterScenarios {
 			return nil
 		}
 		s := searchFlags{
-			length: f.search, shrink: shrinkFor, seed: f.seed, out: filepath.Join(filepath.Dir(runDir), "search"),
+			length: f.search, groups: f.searchGroups, shrink: shrinkFor, seed: f.seed, out: filepath.Join(filepath.Dir(runDir), "search"),
 			target: pipeline, overlay: f.overlay, env: f.env, keepsLate: true,
 		}
 		if on.Versions().RabbitMQ == "" {
@@ -301,7 +324,7 @@ func (f chaosFlags) searchAfter(binary string) afterScenarios {
 		if err != nil {
 			sum.Search = &reports.Search{Verdict: verify.HarnessError, Reason: err.Error()}
 		} else {
-			show.line("search for %s, folder %s", f.search, dir)
+			show.line("search for %s, folder %s", s.extent(), dir)
 			sum.Search, err = s.search(ctx, binary, on, dir, coverage, show)
 			sum.Search.Dir = filepath.Join("..", "search", filepath.Base(dir))
 		}

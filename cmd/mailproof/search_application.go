@@ -28,7 +28,8 @@ import (
 func misplacedFlag(cmd *cobra.Command, file bool) error {
 	names, why := []string{"network", "jobs", "within", "discard-snapshot"}, "needs the file of an application: mailproof search mailproof.yaml"
 	if file {
-		names, why = []string{"target", "coverage", "overlay", "env", "verbose"}, "is for the notification system, not for the file of an application"
+		names = []string{"target", "groups", "coverage", "overlay", "env", "verbose"}
+		why = "is for the notification system, not for the file of an application"
 	}
 	for _, name := range names {
 		if cmd.Flags().Changed(name) {

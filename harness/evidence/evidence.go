@@ -123,6 +123,11 @@ const (
 	// ParamSweepGrace is how long a row must have been due before the sweeper recovers it, as time.ParseDuration
 	// reads it. Runs of earlier releases lack it: any fault of a sender, the database or the broker excuses their recoveries.
 	ParamSweepGrace = "sweep_grace"
+	// ParamShortTimers is "true" if the system's timeouts are so short that a busy machine can make them expire.
+	ParamShortTimers = "short_timers"
+	// ParamKafkaBatch is how many records a consumer takes at a time. It is set if the run is meant to have backlogs of
+	// full batches, which tickets overtake.
+	ParamKafkaBatch = "kafka_batch"
 	// ParamPostfixLog is "true" if the system's reader of Postfix's log resolves unknown outcomes during the run.
 	ParamPostfixLog = "postfix_log"
 	// ParamAwaitsEvidence is "true" if the system has a log reader or an email provider's webhook, for which a retry

@@ -303,6 +303,14 @@ var catalogue = []Kind{
 		Make: func(s Site, _ Params) Outage { return stopping(s.Sender, ends) },
 	},
 	{
+		Name: "mail-service-down", Text: "a notifyd or monolithd gets SIGTERM, and is started again only after a while",
+		Harm: ev.Breaking(ev.Stopped), Used: InSchedules, Needs: NeedsDuration, Group: GroupBacklog, Certain: true, Make: senderDown,
+	},
+	{
+		Name: "mail-service-stopped-twice", Text: "a notifyd or monolithd gets a second SIGTERM while it waits for the reply; the mail server has stored the email",
+		Harm: ev.Breaking(ev.Stopped), Used: InSchedules, Needs: needsSession, Group: GroupKills, Make: stoppedTwice,
+	},
+	{
 		Name: "bookingd-terminated", Text: "a bookingd gets SIGTERM and is started again",
 		Harm: ev.Breaking(ev.Stopped), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupNested, Certain: true, Interrupts: BookingService,
 		Make: func(s Site, _ Params) Outage { return stopping(s.Front, ends) },
@@ -391,7 +399,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "provider-silent", Text: "the primary provider accepts connections, and replies neither on these nor on pooled ones",
-		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InScenarios, Make: refusing(providerSilent),
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupSilence, Make: refusing(providerSilent),
 	},
 	{
 		Name: "reply-lost", Text: "the mail server stores emails, and closes the connection without a reply",
@@ -504,7 +512,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: ProviderRequests, Text: fmt.Sprintf("the mail API accepts %d requests of all kinds a second, and responds to the others with 429, as Resend does", resendapi.DefaultRateLimit),
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios, Needs: NeedsHTTP | NeedsAttempt | NeedsDuration, Make: limited(ProviderRequests),
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: NeedsHTTP | NeedsAttempt | NeedsDuration, Group: GroupInputs, Make: limited(ProviderRequests),
 	},
 	{
 		Name: ProviderParallel, Text: fmt.Sprintf("the mail server accepts %d emails at a time, and responds to the others with 432, as Office 365 does", AtOnce),
@@ -806,7 +814,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "rabbitmq-queue-stopped", Text: "one queue, by default that of the tickets, confirms and delivers nothing; the broker and the other queues work",
-		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsRabbitMQ | NeedsDuration, Group: GroupInTurn,
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsRabbitMQ | NeedsDuration, Group: GroupQueues,
 		Make: queueStopped,
 	},
 	{
@@ -855,16 +863,21 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "rabbitmq-leader-moved", Text: "another node takes the lead of the ticket queue",
-		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: InScenarios,
+		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline | NeedsRabbitMQ, Group: GroupQueues,
 		Make: func(s Site, _ Params) Outage { return LeaderMoved(s.cluster()) },
+	},
+	{
+		Name: "rabbitmq-messages-lost", Text: "the broker loses the confirmed messages that wait in its queues, except for the dead letters",
+		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsRabbitMQ | NeedsSweeper, Group: GroupSweeper,
+		Make: messagesLost,
 	},
 	{
 		Name: "rabbitmq-binding-removed", Text: "the binding of the ticket queue is removed",
 		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline, Group: GroupOutages, Make: bindingRemoved,
 	},
 	{
-		Name: "rabbitmq-topology-removed", Text: "that binding is removed, and the empty marketing queue is deleted",
-		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: InScenarios,
+		Name: "rabbitmq-topology-removed", Text: "the binding of the ticket queue is removed, and the marketing queue is deleted",
+		Harm: ev.Breaking(ev.Changed, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline | NeedsRabbitMQ | NeedsSweeper, Group: GroupSweeper,
 		Make: func(s Site, _ Params) Outage {
 			return TopologyRemoved(s.cluster(), marketingQueue, exchange, ticketBinding)
 		},
@@ -913,6 +926,14 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InScenarios,
 	},
 	{
+		Name: "offsets-reset", Text: "the only notifyd is killed, and its group is moved back to the beginning of the topic",
+		Harm: ev.Breaking(ev.Killed), Used: InSchedules, Needs: NeedsPipeline | NeedsOneSender, Group: GroupRepeats, Make: offsetsReset,
+	},
+	{
+		Name: "cancellations-repeated", Text: "the topic gets several batches of repeated cancellations at once, which later tickets must overtake",
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: NeedsPipeline, Group: GroupBacklog, Make: cancellationsRepeated,
+	},
+	{
 		Name: "random-input", Text: "random events, messages and requests arrive from all sides",
 		Harm: ev.Breaking(ev.Input), Used: InScenarios,
 	},
@@ -937,8 +958,8 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Input), Used: InScenarios,
 	},
 	{
-		Name: "two-callers", Text: "two callers submit the same campaign",
-		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+		Name: "two-callers", Text: "two callers submit the same campaign, and spell its recipients differently",
+		Harm: ev.Breaking(ev.Input), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupRepeats, Make: submittedTwice,
 	},
 	{
 		Name: "dead-replayed", Text: "a slow and a fast operator replay the DEAD emails",

@@ -2,6 +2,7 @@ package faults
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -58,6 +59,17 @@ func TestDocsListEveryFault(t *testing.T) {
 	docgen.Block(t, page, "applications", applicationTable())
 	docgen.Block(t, page, "schedules", scheduleTable())
 	docgen.Block(t, page, "scenarios", scenarioTable())
+}
+
+func TestTheManualSaysWhyTheSearchLacksAFault(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/reference/faults.md")
+	require.NoError(t, err)
+	_, reasons, _ := strings.Cut(string(page), "### Why the search lacks them")
+	reasons, _, _ = strings.Cut(reasons, "###")
+	for _, k := range Kinds(BuiltIn) {
+		require.Equal(t, k.Used&InSchedules == 0, strings.Contains(reasons, docgen.Code(k.Name)), k.Name)
+	}
 }
 
 func applicationTable() string {

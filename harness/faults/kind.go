@@ -22,7 +22,7 @@ type Kind struct {
 	// its own customers or campaigns.
 	Make func(Site, Params) Outage
 
-	// Group is the schedule in which the search first tries it.
+	// Group is the schedule in which the search first tries it. Those that are [Alone] share one, and come in turn.
 	Group Group
 	// Interrupts is set if the search also begins it inside each fault that [Kind.Holds] work. Faults
 	// that interrupt different parts do not hide each other.
@@ -83,6 +83,10 @@ const (
 
 	// NeedsList: the system looks UNKNOWN emails up in the list of a mail API, which takes seconds for each.
 	NeedsList Needs = 1 << 16 // behind those of applications
+	// NeedsSweeper: it takes messages that only the sweeper replaces.
+	NeedsSweeper Needs = 1 << 17
+	// NeedsOneSender: it stops the only member of the bridge's group.
+	NeedsOneSender Needs = 1 << 18
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -111,6 +115,11 @@ const (
 	GroupDamage
 	GroupList
 	GroupFailover // the system has a backup provider
+	GroupQueues   // one queue fails, and the broker works
+	GroupBacklog  // events wait in Kafka
+	GroupRepeats  // what the system has had comes again, which would hide the loss of an event
+	GroupSweeper  // the system has its sweeper, which would hide the loss of a message
+	GroupSilence  // one server after the other is silent until the system has given it up
 )
 
 // Params is how strongly a fault is injected. A fault ignores what it has no use for.

@@ -102,6 +102,14 @@ func campaignExpires(s Site, p Params) Outage {
 	return Outage{Target: "campaign", Inject: func(ctx context.Context) (Witness, error) { return s.Users.ExpiringCampaign(ctx, p.ID) }}
 }
 
+func submittedTwice(s Site, p Params) Outage {
+	return Outage{Target: "campaign", Inject: func(ctx context.Context) (Witness, error) { return s.SubmitTwice(ctx, p.ID) }}
+}
+
+func cancellationsRepeated(s Site, p Params) Outage {
+	return Outage{Target: "topic " + s.Topic, Inject: func(ctx context.Context) (Witness, error) { return s.RepeatCancellations(ctx, p.ID) }}
+}
+
 // produced hands count events or messages to the brokers.
 func produced(count int, put func(ctx context.Context, n int) error) Outage {
 	n := 0

@@ -128,3 +128,12 @@ func (r *Rewind) Witness(ctx context.Context) (Witness, error) {
 		Count: int(n),
 	}, nil
 }
+
+// offsetsReset is [Rewind] as an outage, which ends when the sender runs again.
+func offsetsReset(s Site, _ Params) Outage {
+	return Outage{Target: "topic " + s.Topic, Processes: []string{s.Sender.Name()}, Inject: func(ctx context.Context) (Witness, error) {
+		r := NewRewind(s.Brokers, s.Topic, s.Sender, 0)
+		err := killAndRestart(ctx, s.Sender, func() error { return r.rewind(ctx) })
+		return counted(int(r.Rewound()), "records were to come again"), err
+	}}
+}

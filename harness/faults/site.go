@@ -41,6 +41,10 @@ type Site struct {
 	UrgentBehindBacklog func(ctx context.Context, id, domain string)
 	// Unsubscribe lets readers use the link of a marketing email that has arrived.
 	Unsubscribe func(ctx context.Context, id string) (Witness, error)
+	// SubmitTwice lets two callers submit one campaign, with its recipients in different spellings.
+	SubmitTwice func(ctx context.Context, id string) (Witness, error)
+	// RepeatCancellations puts a backlog of several batches on the topic.
+	RepeatCancellations func(ctx context.Context, id string) (Witness, error)
 	// Cancellers returns customers and services of a domain that cancel, one in each way.
 	Cancellers func(id, domain string) []Canceller
 	// Desk, Rand and Record are for people who work with the system by hand.

@@ -107,7 +107,10 @@ func StoppedAtOnce(server MailServer, p Stoppable) Outage {
 }
 
 // Ended sends SIGTERM to a process under load, and restarts it.
-func Ended(title string, p Stoppable) Outage {
+func Ended(title string, p Stoppable) Outage { return endedFor(title, p, 0) }
+
+// endedFor is [Ended] with a pause before the restart.
+func endedFor(title string, p Stoppable, pause time.Duration) Outage {
 	return Outage{
 		Title: title, Target: p.Name(), Processes: []string{p.Name()}, Cleanup: revive(p),
 		Inject: func(ctx context.Context) (Witness, error) {
@@ -120,6 +123,9 @@ func Ended(title string, p Stoppable) Outage {
 			}
 			if how != cleanEnd {
 				return Witness{}, fmt.Errorf("%s ended with %s", p.Name(), how)
+			}
+			if err := For(pause)(ctx); err != nil {
+				return Witness{}, err
 			}
 			if err := p.Restart(ctx); err != nil {
 				return Witness{}, err

@@ -10,7 +10,7 @@ import (
 )
 
 // minBridgeRate is the slowest pace, in events per second, that a backlog excuses: one batch a second.
-const minBridgeRate = pollRecords
+const minBridgeRate = shippedPollRecords
 
 // backlog says which events a bridge would still have ahead of it if it stored only [minBridgeRate] events
 // in each second without an obstacle. It does not use the system's own lag, because a bridge that stops
@@ -85,7 +85,7 @@ func (e *Evidence) passedBacklog(m *Mail) bool {
 			passed++
 		}
 	}
-	return passed > pollRecords
+	return passed > e.pollRecords()
 }
 
 // storedAfter reports a record whose effect on its email's row was committed after this commit.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"mailproof/harness/evidence"
 )
@@ -60,10 +61,14 @@ type readUpTo struct {
 }
 
 // receiptsByTopic uses that a partition is read in order: when an email is claimed, the
-// cancellations that stand before its first event have been received.
+// cancellations that stand before its first event have been received. That does not hold in a run
+// with backlogs, where a ticket may overtake the cancellations of other bookings.
 func (e *Evidence) receiptsByTopic() map[string]receipt {
-	progress := e.topicProgress()
 	all := map[string]receipt{}
+	if e.Meta.Params[evidence.ParamKafkaBatch] != "" {
+		return all
+	}
+	progress := e.topicProgress()
 	e.mails(func(m *Mail) {
 		i := slices.IndexFunc(m.Topic, func(rec *evidence.TopicRecord) bool { return cancelRecord(rec) && (rec.Producer == "" || m.direct()) })
 		if i < 0 || m.Alerted(alertParked) { // a parked cancellation waits for an operator
@@ -160,8 +165,13 @@ func (e *Evidence) began(tr *Transition) int64 {
 	return tr.At
 }
 
-// A consumer takes pollRecords at a time, so behind a backlog it may split a producer's batch.
-const pollRecords = 500
+const shippedPollRecords = 500
+
+// pollRecords is how many records a consumer takes at a time. Behind so many, it may split a producer's batch.
+func (e *Evidence) pollRecords() int {
+	size, _ := strconv.Atoi(e.Meta.Params[evidence.ParamKafkaBatch]) // 0 if the run has none
+	return cmp.Or(size, shippedPollRecords)
+}
 
 func inOneBatch(rec *evidence.TopicRecord) bool { return rec.Producer == evidence.ProducerOneBatch }
 
@@ -178,7 +188,7 @@ func (e *Evidence) readWithItsCancellation(m *Mail) bool {
 		}
 	}
 	// After a fault of a process or of Kafka, old records are read again.
-	return records < pollRecords && !e.brokenBetween(m, first.At, to, serverTopic)
+	return records < e.pollRecords() && !e.brokenBetween(m, first.At, to, serverTopic)
 }
 
 // readUntil returns the time of the latest record in the partition of rec that had its row when rec was written.

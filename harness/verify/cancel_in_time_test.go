@@ -17,15 +17,18 @@ func TestTheTopicSaysWhetherACancellationCameInTime(t *testing.T) {
 		name      string
 		partition int32 // of the next customer's event
 		recovered bool
+		batch     string
 		found     []string
 	}{
 		{name: "an email behind the cancellation was claimed before", found: []string{"cancel-is-honoured"}},
 		{name: "that one is in another partition", partition: 1},
 		{name: "the sweeper had recovered that one", recovered: true},
+		{name: "that one may have overtaken a backlog", batch: "5"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			w := newWorld("at-most-once", "plain")
+			w.meta.Params[evidence.ParamKafkaBatch] = c.batch
 			m := w.mail("b1").confirmed().claimed("notifyd-1.w1").try(refuse("451 later"))
 			m.op("cancel", evidence.OpOK)
 			next := w.mail("b2").confirmed()
@@ -41,6 +44,18 @@ func TestTheTopicSaysWhetherACancellationCameInTime(t *testing.T) {
 			require.Equal(t, c.found, foundBy(w.evaluate()))
 		})
 	}
+}
+
+func TestNoTicketMayOvertakeItsOwnCancellation(t *testing.T) {
+	t.Parallel()
+	w := newWorld("at-most-once", "plain")
+	w.meta.Params[evidence.ParamKafkaBatch] = "5"
+	m := w.mail("b1").confirmed()
+	m.op("cancel", evidence.OpOK)
+	m.claimed("notifyd-1.w1").try().sent()
+	w.rest().final.Topic[0].Offset = 1
+	w.final.Topic = append(w.final.Topic, evidence.TopicRecord{Key: m.key, Booking: m.booking, Type: "BookingCancelled"})
+	require.Contains(t, foundBy(w.evaluate()), "cancel-is-honoured")
 }
 
 // The orders are in the database of the emails, as those of monolithd.
@@ -83,13 +98,18 @@ func TestACancellationWithoutACommitWasReceivedToo(t *testing.T) {
 		m.try().sent()
 		require.Equal(t, first, strings.Contains(explain(w.rest().evaluate()), rejected))
 	}
-	for _, backlog := range []bool{false, true} {
+	for _, c := range []struct {
+		kafkaBatch string
+		behind     int64
+		maySplit   bool
+	}{{"", 10, false}, {"", 500, true}, {"20", 10, false}, {"10", 10, true}} {
 		w := newWorld("at-most-once", "plain")
+		w.meta.Params[evidence.ParamKafkaBatch] = c.kafkaBatch
 		w.mail("b1").confirmed().claimed("notifyd-1.w1").try().sent()
 		w.rest().final.Topic[0].Producer = evidence.ProducerOneBatch
-		for i := int64(1); backlog && i <= 500; i++ {
+		for i := int64(1); i <= c.behind; i++ {
 			w.final.Topic = append(w.final.Topic, evidence.TopicRecord{Partition: 1, Offset: i, Producer: "customer"})
 		}
-		require.Equal(t, !backlog, strings.Contains(explain(w.evaluate()), batch), "behind a backlog, a consumer may split the batch")
+		require.Equal(t, !c.maySplit, strings.Contains(explain(w.evaluate()), batch), "behind a backlog, a consumer may split the batch")
 	}
 }

@@ -137,6 +137,11 @@ func (e *Evidence) failureCause(m *Mail, c claim) string {
 				return fmt.Sprintf("%s was killed at %s", name, e.ms(at))
 			}
 		}
+		for _, s := range l.forcedStops {
+			if s.from <= c.end+sameInstant && s.to >= c.end-sameInstant {
+				return fmt.Sprintf("%s had to stop at once from %s on", name, e.ms(s.from))
+			}
+		}
 		for _, s := range l.pauses {
 			if s.from <= c.end+sameInstant && s.to >= c.At-askedBefore {
 				return fmt.Sprintf("%s was paused from %s to %s", name, e.ms(s.from), e.ms(s.to))

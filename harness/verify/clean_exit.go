@@ -30,6 +30,24 @@ func (e *Evidence) markCleanExits(drain time.Duration) {
 	}
 }
 
+// markForcedStops finds the times from a second SIGTERM, or from the end of the drain, until the process has exited.
+func (e *Evidence) markForcedStops(drain time.Duration) {
+	forcedAt := map[int]int64{} // by process id
+	for _, p := range e.Processes {
+		from, signalled := forcedAt[p.PID]
+		switch l := e.lives[p.Name]; {
+		case p.Event == "terminated" && signalled:
+			forcedAt[p.PID] = min(from, p.At)
+		case p.Event == "terminated":
+			forcedAt[p.PID] = p.At + int64(drain)
+		case p.Event == "started":
+			delete(forcedAt, p.PID)
+		case p.Event == "exited" && signalled && from <= p.At && l != nil:
+			l.forcedStops = append(l.forcedStops, span{from, p.At})
+		}
+	}
+}
+
 // crash is [Evidence.death] without the clean exits.
 func (e *Evidence) crash(a *evidence.Attempt, from, to int64) (name string, at int64) {
 	for _, name := range e.makers(a) {

@@ -1,6 +1,7 @@
 package verify_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -51,5 +52,30 @@ func TestACleanExitExcusesNothing(t *testing.T) {
 				require.Contains(t, explain(res), "notifyd-1 got SIGTERM")
 			})
 		}
+	}
+}
+
+func TestOnlyAStopWhoseTimeIsOverMayBreakAnAttemptOff(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		signals int
+		waited  time.Duration
+		fails   bool
+	}{
+		"within the drain":      {1, time.Second, true},
+		"after the drain":       {1, 8 * time.Second, false},
+		"after a second signal": {2, time.Second, false},
+	} {
+		w := newWorld("at-least-once", "plain")
+		w.meta.Params[evidence.ParamDrain] = "7s"
+		for range c.signals {
+			w.process("notifyd-1", "terminated")
+		}
+		w.pass(c.waited)
+		m := w.mail("b1").confirmed().claimed("notifyd-1.w1").try(brokenOff).failed()
+		w.pass(time.Second)
+		w.process("notifyd-1", "exited")
+		m.claimed("notifyd-2.w1").try().sent()
+		require.Equal(t, c.fails, slices.Contains(foundBy(w.rest().evaluate()), "failures-have-a-cause"), name)
 	}
 }

@@ -94,6 +94,9 @@ func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 		e.recordTime = e.timeToRecord()
 		drain, _ := time.ParseDuration(h.Meta.Params[evidence.ParamDrain])
 		e.markCleanExits(drain)
+		if drain > 0 {
+			e.markForcedStops(drain)
+		}
 	}
 	return e
 }

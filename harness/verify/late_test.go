@@ -175,3 +175,22 @@ func TestARepeatAfterTheRelaysTimeoutIsAMissedLimit(t *testing.T) {
 	require.Equal(t, verify.Fail, verdict(10*time.Second, 0), "an idle machine")
 	require.Equal(t, verify.Fail, verdict(time.Second, 1.8), "too soon for a timeout")
 }
+
+func TestABusyMachineCanExplainARepeatedEventOnlyUnderShortTimers(t *testing.T) {
+	t.Parallel()
+	evaluate := func(shortTimers string, others float64) verify.Verdict {
+		w := newWorld("at-least-once", "plain")
+		w.meta.Params[evidence.ParamShortTimers] = shortTimers
+		w.pass(10 * time.Second)
+		published := w.wall()
+		w.mail("b1").delivered().topic = 2
+		w.add(evidence.Record{T: w.now, Kind: evidence.KindMachine, Machine: &evidence.Machine{Seconds: 10, Cores: 2, Own: 0.1, Others: others}})
+		w.rest()
+		w.final.Topic[1].Producer = ""
+		w.final.Topic[0].Time, w.final.Topic[1].Time = published, published
+		return w.evaluate().Verdict
+	}
+	require.Equal(t, verify.Invalid, evaluate("true", 18))
+	require.Equal(t, verify.Fail, evaluate("true", 0))
+	require.Equal(t, verify.Fail, evaluate("", 18))
+}

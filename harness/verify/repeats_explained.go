@@ -47,9 +47,12 @@ var repeatsExplained = rule{
 			}
 			text := fmt.Sprintf("event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
 				rec.EventID, (rec.At-before.At)/1e6, rec.Partition, before.Offset, rec.Offset)
-			if time.Duration(until-before.At) >= relayTimeout {
+			switch {
+			case time.Duration(until-before.At) >= relayTimeout:
 				r.missed(e, before.At, until, rec.Key, "%s", text)
-			} else {
+			case e.Meta.Params[evidence.ParamShortTimers] == "true": // one of them may have begun before the first publish
+				r.missed(e, before.At-int64(relayTimeout), until, rec.Key, "%s", text)
+			default:
 				r.breach(rec.Key, "%s", text)
 			}
 		}

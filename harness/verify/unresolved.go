@@ -33,6 +33,8 @@ type life struct {
 	// cleanExits are the deaths that excuse no duplicate: see [Evidence.markCleanExits].
 	cleanExits []int64
 	restarts   []span
+	// forcedStops are the times in which a stopping process gave its attempts up: see [Evidence.markForcedStops].
+	forcedStops []span
 }
 
 type span struct{ from, to int64 }

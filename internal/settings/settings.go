@@ -56,7 +56,8 @@ func Changed(env map[string]string) (changed []evidence.Setting) {
 		if value == "" || v.Secret || isWiring {
 			continue
 		}
-		if !known && !runtimeSettings.MatchString(name) {
+		setsConstants := name == "FAILPOINTS" && strings.Contains(value, "=set:")
+		if !known && !runtimeSettings.MatchString(name) && !setsConstants {
 			value = hidden
 		}
 		if usual := defaultOf(name, env); !equal(value, usual) {

@@ -45,18 +45,6 @@ type Plan struct {
 	order   []int // of the first schedules, as indexes of groups
 }
 
-// groupOrder begins with [opening], and then the group in which late tickets show. The seed shuffles the others, so
-// that short searches try different faults.
-func groupOrder(seed uint64) []int {
-	order := []int{slices.Index(groups, opening), slices.Index(groups, besideTickets)}
-	for _, i := range rand.New(rand.NewPCG(seed, 0)).Perm(len(groups)) {
-		if !slices.Contains(order, i) {
-			order = append(order, i)
-		}
-	}
-	return order
-}
-
 // index is the number of the next schedule as if the groups were not shuffled. So a group has the same settings
 // wherever it comes.
 func (p *Plan) index() int {
@@ -69,6 +57,7 @@ func (p *Plan) index() int {
 // Next draws a schedule. The first ones are those of [groups], in [groupOrder], and so is every fifth after them. Every tenth breaks each step. Another
 // fifth has faults inside others. Of the rest, two of three have one fault, at a moment that nobody has visited, as long as there are
 // any. All others have up to three faults, and often marketing. One in ten of these has a full flood.
+// The first schedules, and three of four later ones, have small timers and batch sizes, unless they have a full flood.
 func (p *Plan) Next() scenarios.Schedule {
 	if p.drawn == 0 {
 		p.order = groupOrder(p.Seed)
@@ -91,6 +80,9 @@ func (p *Plan) Next() scenarios.Schedule {
 			s, met = p.draw(t, r)
 		}
 		reconcile(r, &s)
+		if s.Needs(faults.NeedsSweeper) { // behind a full flood, the sweeper's grace is longer than the run
+			s.Marketing = min(s.Marketing, smallFlood)
+		}
 		mayLogIn := !s.HTTP() && s.Marketing < fullFlood
 		s.Login = mayLogIn && (p.index()%3 == 0 || has(s, faults.GroupOperators))
 		s.Backup = has(s, faults.GroupFailover) && !s.Needs(faults.NeedsDesk)
@@ -98,7 +90,8 @@ func (p *Plan) Next() scenarios.Schedule {
 		if s.Needs(faults.NeedsOAuth) || (mayLogIn && p.index()%4 == 2) {
 			s.OAuth = scenarios.TokenWays()[r.IntN(len(scenarios.TokenWays()))]
 		}
-		s.NoSweeper = s.NoSweeper && !s.Needs(faults.NeedsDesk)
+		s.NoSweeper = s.NoSweeper && !s.Needs(faults.NeedsDesk|faults.NeedsSweeper)
+		s.OneSender = s.OneSender || s.Needs(faults.NeedsOneSender)
 		rate := min(perSecond, customers/max(nestsLast(s), turnsLast(s)).Seconds())
 		if s.Marketing == fullFlood {
 			rate = customers / floodLasts.Seconds()
@@ -110,6 +103,12 @@ func (p *Plan) Next() scenarios.Schedule {
 		bookUntil(s.Customers, turnsLast(s))
 		if !p.Monolith && (s.NeedsSMS() || p.wantsOwnMessages()) {
 			s.DrawOwnMessages(r)
+		}
+		if !p.Monolith && s.Marketing == 0 && turnsLast(s) > 0 {
+			drawReminders(r, s.Customers)
+		}
+		if !p.Monolith && s.Marketing < fullFlood && (p.drawn < len(groups) || p.drawn%4 != 0) {
+			s.DrawThresholds(r)
 		}
 		return s
 	}).Example(int(p.Seed)) //nolint:gosec // any number is a seed
@@ -138,147 +137,10 @@ func (p *Plan) wantsOwnMessages() bool {
 	return p.drawn >= len(groups) || groups[p.index()].faults == faults.GroupKills
 }
 
-// group is a schedule with all faults of one [faults.Group].
-type group struct {
-	faults    faults.Group
-	variant   string
-	marketing int
-}
-
-var (
-	// opening kills services and loses replies beside marketing, under a policy that allows no duplicate. As in
-	// every schedule, some cancellations overtake their confirmations.
-	opening = group{faults.GroupKills, "at-most-once", smallFlood}
-	// besideTickets has no fault that touches the email of a ticket, so none excuses a late one.
-	besideTickets = group{faults.GroupBesideTickets, "at-most-once", smallFlood}
-)
-
-// groups hold every fault that can run beside other schedules.
-var groups = []group{
-	besideTickets,
-	{faults.GroupNested, "at-least-once", 0},
-	{faults.GroupByHand, "at-most-once", 0},
-	{faults.GroupReplies, "at-least-once", 0},
-	{faults.GroupInputs, "idempotent-http", 0},
-	{faults.GroupAnswers, "at-most-once", 0},
-	{faults.GroupKills, "at-least-once", smallFlood},
-	{faults.GroupReplies, "at-most-once", smallFlood},
-	{faults.GroupBroker, "at-least-once", 0},
-	{faults.GroupAfterSending, "at-most-once-http", 0},
-	{faults.GroupEachStep, "at-least-once", 0},
-	{faults.GroupLease, "at-least-once", 0},
-	{faults.GroupOutages, "idempotent", 0},
-	{faults.GroupInTurn, "at-least-once", 0},
-	{faults.GroupStalls, "at-least-once", smallFlood},
-	{faults.GroupOperators, "at-least-once", 0},
-	{faults.GroupNested, "at-most-once", smallFlood},
-	{faults.GroupLimits, "at-least-once", 0},
-	{faults.GroupDamage, "at-least-once", 0},
-	{faults.GroupList, "at-most-once-http", 0},
-	{faults.GroupFailover, "idempotent", smallFlood},
-	opening,
-}
-
-// has lets people work also while each step is broken, because most statements are only theirs. Reports also come while Postgres is away.
-func (g group) has(k faults.Kind) bool {
-	if g == opening && k.Name == "reply-lost" {
-		return true
-	}
-	return k.Group == g.faults || g.faults == faults.GroupEachStep && k.Group == faults.GroupByHand ||
-		g.faults == faults.GroupByHand && k.Group == faults.GroupSettings || g.faults == faults.GroupInTurn && k.Name == "reports-arrive"
-}
-
 // kind is zero for a name that no schedule can have.
 func kind(name string) faults.Kind {
 	k, _ := faults.Find(faults.InSchedules, name)
 	return k
-}
-
-// drawGroup switches the sweeper off, because it would hide a lost message.
-func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []field) {
-	s = scenarios.Schedule{Variant: g.variant, Marketing: g.marketing, NoSweeper: true}
-	if p.Monolith {
-		s = scenarios.Schedule{Variant: g.variant, Monolith: true}
-	}
-	if g.faults == faults.GroupNested {
-		return p.drawNestedGroup(r, s)
-	}
-	s.OneSender = g.faults == faults.GroupKills // so that each kill meets the bridge and the workers
-	names := scenarios.ScheduledFaults(p.Monolith)
-	if g.faults == faults.GroupInTurn { // stalls come first: after one, the system has left every broken connection
-		stalls := func(name string) bool { return kind(name).Effect == evidence.Stalled }
-		names = slices.Concat(scheduled(p.Monolith, func(k faults.Kind) bool { return stalls(k.Name) }), slices.DeleteFunc(names, stalls))
-	}
-	for _, name := range names {
-		if !g.has(kind(name)) || !s.Allows(name) {
-			continue
-		}
-		at := field{name, "PENDING"}
-		f := drawFaults(r, at, faultsWithin*2/3)[0]
-		switch {
-		case scenarios.FaultNeeds(name, faults.NeedsDead):
-			at.state, f.When, f.After = "DEAD", "DEAD", scenarios.Duration(faultsWithin*2/3)
-			if kind(leads[at.state]).Group != g.faults {
-				s.Faults = append(s.Faults, scenarios.Scheduled{Name: leads[at.state], Lasts: f.After + scenarios.Duration(time.Second), Share: 0.12})
-			}
-		case scenarios.FaultNeeds(name, faults.NeedsOAuth): // late, because it stops all emails
-			f.When, f.After, f.Lasts = "", scenarios.Duration(faultsWithin), scenarios.Duration(2*time.Second)
-		case g.faults == faults.GroupInTurn && name == "reports-arrive":
-			f.While, f.When, f.After, f.Lasts = "postgres-refuses", "", 0, scenarios.Duration(2*time.Second)
-		case g.faults == faults.GroupByHand || g.faults == faults.GroupEachStep:
-			if f.When, f.After = "", between(r, 0, time.Second); f.Lasts > 0 {
-				f.Lasts = scenarios.Duration(12 * time.Second)
-			}
-		case g.faults == faults.GroupBesideTickets: // early, so that all is over with the last customer
-			f.When, f.After = "", between(r, time.Second, 2*time.Second)
-			if f.Lasts > 0 {
-				f.Lasts = scenarios.Duration(4 * time.Second)
-			}
-		case g.faults == faults.GroupReplies && f.Lasts == 0: // a backlog comes last: it would keep the other faults from tickets
-			f.When, f.After = "", scenarios.Duration(7*time.Second)
-		case g.faults == faults.GroupReplies && scenarios.FaultNeeds(name, faults.NeedsSMS):
-			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.5
-		case g.faults == faults.GroupReplies:
-			f.After, f.Lasts, f.Share = 0, scenarios.Duration(8*time.Second), 0.12
-		case g == opening && name == "reply-lost": // it outlasts the restarts, in which nothing is sent
-			f.After = 0
-			f.Lasts = scenarios.Duration(18 * time.Second)
-			f.Share = 0.12
-		case g.faults == faults.GroupAfterSending:
-			at.state, f = afterSending(name)
-		case g.faults == faults.GroupInTurn:
-			f = inTurn(s, name)
-		case g.faults == faults.GroupLease && kind(name).Effect == evidence.Paused:
-			f.After, f.Lasts = 0, scenarios.Duration(11*time.Second) // past the lease
-		case g.faults == faults.GroupLease:
-			f.Lasts = scenarios.Duration(3 * time.Second)
-		}
-		s.Faults, met = append(s.Faults, f), append(met, at)
-	}
-	return s, met
-}
-
-// inTurn begins a fault when those of the schedule are over. A stall lasts until a client gives its node up.
-func inTurn(s scenarios.Schedule, name string) scenarios.Scheduled {
-	lasts := 2 * time.Second
-	if kind(name).Effect == evidence.Stalled {
-		lasts = 9 * time.Second
-	}
-	return scenarios.Scheduled{Name: name, After: scenarios.Duration(turnsLast(s) + time.Second), Lasts: scenarios.Duration(lasts)}
-}
-
-// turnsLast is when the last fault of [faults.GroupInTurn] ends.
-func turnsLast(s scenarios.Schedule) (end time.Duration) {
-	for _, f := range s.Faults {
-		if kind(f.Name).Group == faults.GroupInTurn {
-			end = max(end, f.After.D()+f.Lasts.D())
-		}
-	}
-	return end
-}
-
-func has(s scenarios.Schedule, g faults.Group) bool {
-	return slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return kind(f.Name).Group == g })
 }
 
 // draw also returns the fields that the schedule is to visit.
@@ -310,6 +172,11 @@ func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s scenarios.Schedule, met []field
 		})
 	}
 	s.Variant = rapid.SampledFrom(variants).Draw(t, "variant")
+	for i := range s.Faults {
+		if queues := s.Queues(); s.Faults[i].Name == queueStopped && r.IntN(2) == 0 {
+			s.Faults[i].Queue = queues[r.IntN(len(queues))]
+		}
+	}
 	return s, met
 }
 

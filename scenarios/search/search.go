@@ -24,6 +24,8 @@ type Search struct {
 	Seed uint64 // of the first schedule; the others count on from it
 	// Monolith runs the schedules on monolithd.
 	Monolith bool
+	// EveryGroup runs the schedule of each group of faults, however long that takes.
+	EveryGroup bool
 	// Parallel is how many schedules run at a time.
 	Parallel int
 	// Apart is the least time between their starts, so that their customers do not all come at once.
@@ -32,7 +34,7 @@ type Search struct {
 	// CoverageFile after each schedule.
 	Coverage     Coverage
 	CoverageFile string
-	// Progress is called after each schedule, one call at a time.
+	// Progress is called after each schedule, and with EveryGroup also before the first, one call at a time.
 	Progress func(Progress)
 
 	// execute runs a schedule. Tests replace it.
@@ -62,6 +64,8 @@ type Progress struct {
 	Schedules, Idle, Undecided int
 	Emails, Faults             int
 	Visited, Of                int // fields of the coverage
+	// GroupsLeft is how many schedules of [Search.EveryGroup] have not run yet.
+	GroupsLeft int
 	// Last says what the last schedule was that could not be decided.
 	Last string
 
@@ -103,7 +107,7 @@ func New(on scenarios.Launcher) *Search {
 }
 
 // Run runs schedules until one fails or the time is over, and returns the one that failed. It leaves out
-// a full flood that would not end in time.
+// a full flood that would not end in time. With [Search.EveryGroup], length may be 0.
 func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) {
 	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("folder of the search: %w", err)
@@ -113,16 +117,30 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 	}
 	end := time.Now().Add(length)
 	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, RabbitMQ: s.rabbitMQ, Planned: s.Coverage.clone()}
-	err := until(ctx, end, s.Parallel, func(n int) func(context.Context) error {
-		schedule := plan.Next()
+	var owed []scenarios.Schedule
+	if s.EveryGroup {
+		owed = plan.everyGroup()
+		s.progress.GroupsLeft = len(owed)
+		if s.Progress != nil {
+			s.Progress(s.progress)
+		}
+	}
+	more := func(n int) bool { return n <= len(owed) || time.Now().Before(end) }
+	err := while(ctx, more, s.Parallel, func(n int) func(context.Context) error {
+		var schedule scenarios.Schedule
+		if n <= len(owed) {
+			schedule = owed[n-1]
+		} else {
+			schedule = plan.Next()
+		}
 		if schedule.Marketing == fullFlood && time.Until(end) < floodTakes {
 			return nil
 		}
 		return func(ctx context.Context) error {
 			dir := filepath.Join(s.Dir, fmt.Sprintf("%04d", n))
-			first, err := s.one(ctx, schedule, dir, end, nil)
+			first, err := s.one(ctx, schedule, dir, func() bool { return more(n) }, nil)
 			if first != nil && err == nil {
-				_, err = s.one(ctx, schedule, dir+"-again", end, first)
+				_, err = s.one(ctx, schedule, dir+"-again", nil, first)
 			}
 			return err
 		}
@@ -136,10 +154,10 @@ func alone(s scenarios.Schedule) bool {
 	return s.Marketing >= fullFlood || s.WholeCampaign || s.Exclusive()
 }
 
-// one runs a schedule unless end has passed, and records the result. If that has no verdict, it returns
-// why, and the caller passes this as first to repeat the schedule. Then it runs alone, also after end,
+// one runs a schedule if it is still wanted, and records the result. If that has no verdict, it returns
+// why, and the caller passes this as first to repeat the schedule. Then it runs alone in any case,
 // and undecided counts as a failure.
-func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir string, end time.Time, first *verify.Finding) (undecided *verify.Finding, err error) {
+func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir string, wanted func() bool, first *verify.Finding) (undecided *verify.Finding, err error) {
 	again := first != nil
 	if again || alone(schedule) {
 		s.machine.Lock()
@@ -149,7 +167,7 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 		defer s.machine.RUnlock()
 		s.awaitTurn(ctx)
 	}
-	if ctx.Err() != nil || !again && time.Now().After(end) {
+	if isLate := !again && !wanted(); isLate || ctx.Err() != nil {
 		return nil, nil
 	}
 	result, err := s.execute(ctx, schedule, dir)
@@ -173,6 +191,9 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 	p.Schedules, p.Emails, p.Faults = p.Schedules+1, p.Emails+result.Counts.Confirmed, p.Faults+len(schedule.Faults)
 	if result.Counts.Campaign != nil {
 		p.Emails += result.Counts.Campaign.Confirmed
+	}
+	if !again {
+		p.GroupsLeft = max(0, p.GroupsLeft-1)
 	}
 	p.Visited, p.Of = s.Coverage.Visited(s.Monolith)
 	s.noteTried(result.Faults)
@@ -320,6 +341,12 @@ func (f *Found) Save(dir string) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "customers: %d, faults: %d; %s fails in %d of %d runs\n  policy %s\n",
 		len(f.Schedule.Customers), len(f.Schedule.Faults), f.Check(), f.Failed, f.Runs, f.Schedule.Variant)
+	if len(f.Schedule.Timers) > 0 {
+		b.WriteString("  timers are shortened\n")
+	}
+	if len(f.Schedule.BatchSizes) > 0 {
+		b.WriteString("  batches are small\n")
+	}
 	if f.Schedule.NoSweeper {
 		b.WriteString("  the sweeper is off\n")
 	}

@@ -74,6 +74,12 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 	} else if len(named) > 1 {
 		with(func(c *scenarios.Schedule) { c.Notifications = named[:1] })
 	}
+	if len(s.Timers) > 0 {
+		with(func(c *scenarios.Schedule) { c.Timers = nil })
+	}
+	if len(s.BatchSizes) > 0 {
+		with(func(c *scenarios.Schedule) { c.BatchSizes = nil })
+	}
 	if s.Login {
 		with(func(c *scenarios.Schedule) { c.Login = false })
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"mailproof/system/failpoint"
 )
 
 const (
@@ -153,7 +155,7 @@ type Consumer struct {
 func NewConsumer(cfg ConsumerConfig) *Consumer {
 	cfg.Config = cfg.withDefaults()
 	cfg.Parallel = cmp.Or(cfg.Parallel, 1)
-	cfg.UnackedGrace = cmp.Or(cfg.UnackedGrace, DefaultUnackedGrace)
+	cfg.UnackedGrace = cmp.Or(cfg.UnackedGrace, failpoint.Value("amqp.unacked-grace", DefaultUnackedGrace))
 	c := &Consumer{cfg: cfg, states: &states{cfg: cfg.Config}, setup: &setup{cfg: cfg.Config}, maxAdded: math.MaxUint16}
 	for range cfg.MaxConsumers - cfg.Consumers {
 		c.resized = append(c.resized, make(chan struct{}, 1))

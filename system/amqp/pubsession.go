@@ -10,6 +10,8 @@ import (
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"mailproof/system/failpoint"
 )
 
 // pubSession is one connection with one channel in confirm mode. It ends when
@@ -180,7 +182,7 @@ func (s *pubSession) publish(ctx context.Context, msgs []Message, errs []error) 
 	open := make([]inflight, 0, len(msgs))
 	next, settled := 0, 0
 	for next < len(msgs) {
-		slots := s.reserve(ctx, min(chunk, len(msgs)-next), settled == len(open))
+		slots := s.reserve(ctx, min(failpoint.Value("amqp.publish-batch", chunk), len(msgs)-next), settled == len(open))
 		if slots == 0 && settled == len(open) {
 			break // ctx or the session has ended
 		}

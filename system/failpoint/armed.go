@@ -24,6 +24,7 @@ type action struct {
 	verb  string
 	pause time.Duration
 	at    int // the hit that triggers the action, from 1
+	value any // of "set": an int or a time.Duration
 }
 
 // table is read from the environment once. It is global so that callers of At pass only a name, and
@@ -52,6 +53,25 @@ func At(name string) {
 	if a, ok := armed[name]; ok && n == a.at {
 		a.do(name, hits)
 	}
+}
+
+// Value returns the value that the environment sets for a constant, or else the constant. It panics if the two differ
+// in type, because the test would otherwise run with a value that it did not ask for.
+func Value[T int | time.Duration](name string, constant T) T {
+	armed, _ := table() // Check reports an invalid environment
+	return valueIn(armed, name, constant)
+}
+
+func valueIn[T int | time.Duration](armed map[string]action, name string, constant T) T {
+	set := armed[name].value
+	if set == nil {
+		return constant
+	}
+	value, ok := set.(T)
+	if !ok {
+		panic(fmt.Sprintf("%s: %s is set to %v, and must be like %v", EnvVar, name, set, constant))
+	}
+	return value
 }
 
 // count returns the number of this hit, from 1. At calls it for unarmed points too, so that it
@@ -165,7 +185,21 @@ func parseAction(what string) (action, error) {
 		}
 		a.pause = d
 		return a, nil
+	case "set":
+		var err error
+		a.value, err = parseValue(arg)
+		return a, err
 	default:
-		return a, fmt.Errorf("action %q is not kill, stop or sleep:<duration>", verb)
+		return a, fmt.Errorf("action %q is not kill, stop or sleep:<duration>, and not set:<value>", verb)
 	}
+}
+
+func parseValue(text string) (any, error) {
+	if n, err := strconv.Atoi(text); err == nil && n > 0 {
+		return n, nil
+	}
+	if d, err := time.ParseDuration(text); err == nil && d > 0 {
+		return d, nil
+	}
+	return nil, fmt.Errorf("set: %q is no positive number or duration", text)
 }

@@ -30,6 +30,7 @@ func TestParseNamesTheMistake(t *testing.T) {
 		"p=kill@0":              `hit "0"`,
 		"p=sleep:soon":          "sleep: time: invalid duration",
 		"p=kill:hard":           "kill takes no argument",
+		"p=set:0":               `set: "0" is no positive number or duration`,
 		"good=kill;bad=kill@x ": `bad: hit "x"`,
 	} {
 		_, err := parse(in)
@@ -70,4 +71,14 @@ func TestOrdersFromAFile(t *testing.T) {
 	line, err := hits.ReadString('\n')
 	require.NoError(t, err)
 	require.Regexp(t, "^last sleep 1 ", line)
+}
+
+func TestOnlyAConstantThatIsSetChanges(t *testing.T) {
+	armed, err := parse("batch=set:5;timeout=set:2s;point=kill")
+	require.NoError(t, err)
+	require.Equal(t, 5, valueIn(armed, "batch", 500))
+	require.Equal(t, 2*time.Second, valueIn(armed, "timeout", time.Minute))
+	require.Equal(t, 500, valueIn(armed, "point", 500))
+	require.Equal(t, 500, valueIn(armed, "other", 500))
+	require.PanicsWithValue(t, "FAILPOINTS: batch is set to 5, and must be like 1m0s", func() { valueIn(armed, "batch", time.Minute) })
 }

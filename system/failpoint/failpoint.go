@@ -14,6 +14,11 @@
 // continues it, sleep:<duration> waits. "@n" acts at the n-th hit only; the
 // default is the first.
 //
+// An entry with "set" is no crash point. It replaces a constant that the code reads through [Value], so that a short
+// test crosses a long timeout or a large batch:
+//
+//	FAILPOINTS="handover.after=set:2s;kafka.batch=set:5"
+//
 // "@path" instead of a list reads the list from that file at each hit, so that a running process
 // can be armed and disarmed; the count restarts when the file changes. Before it acts, a point
 // writes the line
@@ -28,6 +33,7 @@ package failpoint
 import (
 	"errors"
 	"os"
+	"time"
 )
 
 // EnvVar is the variable that arms points.
@@ -39,6 +45,9 @@ var ErrRelease = errors.New(EnvVar + " is set but the binary was built without t
 
 // At marks a crash point.
 func At(string) {}
+
+// Value returns a constant, which only a tagged build can replace.
+func Value[T int | time.Duration](_ string, constant T) T { return constant }
 
 // Check reports whether the environment asks for something that this build
 // cannot do.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"mailproof/system/failpoint"
 )
 
 // maxTopUpWait is ample for a fetch that finds records, also on a busy machine.
@@ -25,8 +27,8 @@ type poller interface {
 // a quarter of the time that the last batch took.
 func fetchBatch(ctx context.Context, client poller, lastBatchTook time.Duration) kgo.Fetches {
 	prefetched := client.BufferedFetchRecords() > 0
-	fetches := client.PollRecords(ctx, batch)
-	missing := batch - fetches.NumRecords()
+	fetches := client.PollRecords(ctx, batchSize())
+	missing := batchSize() - fetches.NumRecords()
 	if !prefetched || missing <= 0 || fetches.Err() != nil {
 		return fetches
 	}
@@ -43,3 +45,5 @@ func fetchBatch(ctx context.Context, client poller, lastBatchTook time.Duration)
 func foundNothing(ctx context.Context, fetches kgo.Fetches) bool {
 	return ctx.Err() != nil && fetches.NumRecords() == 0 && errors.Is(fetches.Err0(), ctx.Err())
 }
+
+func batchSize() int { return failpoint.Value("kafka.batch", batch) }

@@ -28,6 +28,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/system/failpoint"
 	"mailproof/system/internal/handover"
 	"mailproof/system/internal/kafkaclient"
 	"mailproof/system/internal/overtake"
@@ -143,7 +144,7 @@ func NewConsumer(cfg Config) *Consumer {
 	cfg.MemberVariable = cmp.Or(cfg.MemberVariable, "name")
 	cfg.Handler.Retry = cfg.Retry
 	cfg.Retry.Timeout = pingLimit
-	return &Consumer{cfg: cfg, ready: make(chan struct{}), advised: make(chan struct{}), leaveAfter: handover.After}
+	return &Consumer{cfg: cfg, ready: make(chan struct{}), advised: make(chan struct{}), leaveAfter: failpoint.Value("handover.after", handover.After)}
 }
 
 // Ready is closed when this member has joined its group for the first time.

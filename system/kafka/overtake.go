@@ -14,7 +14,7 @@ import (
 func (c *Consumer) newReaderAhead() *overtake.Reader {
 	return overtake.NewReader(overtake.Config{
 		Brokers: c.cfg.Brokers, KafkaOpts: c.clientOpts(), ClientID: c.cfg.Member + "-ahead",
-		Group: c.cfg.Group, Topic: c.cfg.Topic, Batch: batch, Log: c.cfg.Log,
+		Group: c.cfg.Group, Topic: c.cfg.Topic, Batch: batchSize(), Log: c.cfg.Log,
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"mailproof/system/failpoint"
 	"mailproof/system/internal/handover"
 	"mailproof/system/retry"
 )
@@ -43,7 +44,7 @@ func (r *Relay) watchKafka(ctx context.Context, client *kgo.Client) {
 
 // probeKafka asks the brokers in turn. [kgo.Client.Ping] always begins with the same one, which may be silent.
 func (r *Relay) probeKafka(ctx context.Context, client *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, failpoint.Value("relay.probe-timeout", probeTimeout))
 	defer cancel()
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all

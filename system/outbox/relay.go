@@ -71,7 +71,8 @@ func NewRelay(cfg Config) (*Relay, error) {
 		return nil, fmt.Errorf("outbox relay: producer: %w", err)
 	}
 	return &Relay{
-		cfg: cfg, reach: reach{answersAgain: make(chan struct{}, 1)}, resignAfter: handover.After, beforeMark: func() error { return nil },
+		cfg: cfg, reach: reach{answersAgain: make(chan struct{}, 1)}, beforeMark: func() error { return nil },
+		resignAfter: failpoint.Value("handover.after", handover.After),
 	}, nil
 }
 
@@ -203,7 +204,7 @@ type leader struct {
 
 // step handles one batch, or waits for one.
 func (l *leader) step(ctx context.Context) error {
-	if time.Since(l.maintained) > maintenanceEvery {
+	if time.Since(l.maintained) > failpoint.Value("relay.maintenance-interval", maintenanceEvery) {
 		if err := l.runMaintenance(ctx); err != nil {
 			return err
 		}

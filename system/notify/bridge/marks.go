@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"mailproof/system/failpoint"
 )
 
 // A row's mark keeps a repeated event from publishing a second wake-up message while the row waits. The claim
@@ -45,10 +47,11 @@ func (u *unmarked) oldestHasAge(age time.Duration) bool {
 }
 
 func (u *unmarked) takeDue() (due []uuid.UUID) {
-	if !u.oldestHasAge(markAfter + markEvery) {
+	age := failpoint.Value("bridge.mark-after", markAfter)
+	if !u.oldestHasAge(age + markEvery) {
 		return nil
 	}
-	for u.oldestHasAge(markAfter) {
+	for u.oldestHasAge(age) {
 		due = append(due, u.ids[0])
 		delete(u.publishedAt, u.ids[0])
 		u.ids = u.ids[1:]
@@ -71,7 +74,7 @@ func (b *Bridge) writeMarks(ctx context.Context, mark func(context.Context, []uu
 		failures++
 		return failures == markAttempts
 	}
-	for chunk := range slices.Chunk(ids, maxMarks) {
+	for chunk := range slices.Chunk(ids, failpoint.Value("bridge.mark-batch", maxMarks)) {
 		err := b.cfg.Retry.Do(ctx, "mark rows as published", giveUp, func(ctx context.Context) error { return mark(ctx, chunk) })
 		if err != nil && ctx.Err() == nil {
 			b.cfg.Log.Warn("rows not marked as published, continuing", "rows", len(ids), "error", err)

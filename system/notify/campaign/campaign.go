@@ -119,7 +119,7 @@ type Service struct{ cfg Config }
 
 func New(cfg Config) *Service {
 	if cfg.Batch == 0 {
-		cfg.Batch = contract.MaxChunk
+		cfg.Batch = failpoint.Value("campaign.batch", contract.MaxChunk)
 	}
 	if cfg.Window == 0 {
 		cfg.Window = 2

@@ -18,6 +18,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/failpoint"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/retry"
 )
@@ -85,8 +86,9 @@ func (cfg Config) round(ctx context.Context) error {
 }
 
 func (cfg Config) find(ctx context.Context) ([]delivery.Row, error) {
+	limit := failpoint.Value("schedule.batch", batch)
 	if cfg.DueBy == nil {
-		return cfg.Store.Scheduled(ctx, cfg.Type, batch)
+		return cfg.Store.Scheduled(ctx, cfg.Type, limit)
 	}
-	return cfg.Store.ScheduledBy(ctx, cfg.Type, batch, cfg.DueBy())
+	return cfg.Store.ScheduledBy(ctx, cfg.Type, limit, cfg.DueBy())
 }

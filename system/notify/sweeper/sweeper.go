@@ -331,7 +331,7 @@ func (s *Sweeper) emptyFor(t contract.MailType) (age time.Duration, known bool) 
 func (s *Sweeper) publishWakeUps(ctx context.Context, rows []delivery.Row) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.PublishTimeout)
 	defer cancel()
-	for chunk := range slices.Chunk(rows, chunkSize) {
+	for chunk := range slices.Chunk(rows, failpoint.Value("sweeper.publish-batch", chunkSize)) {
 		if err := s.limit.WaitN(ctx, len(chunk)); err != nil {
 			return err
 		}

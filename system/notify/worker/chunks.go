@@ -12,6 +12,7 @@ import (
 	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/failpoint"
 	"mailproof/system/notify/wakeup"
 	"mailproof/system/retry"
 )
@@ -80,7 +81,7 @@ func (c *Chunks) handle(ctx context.Context, d *amqp.Delivery) error {
 	c.w.unacked.add(d, ids...)
 	defer c.w.unacked.remove(d)
 	ids = c.w.filter(ctx, ids...)
-	keep, cancel := context.WithTimeout(c.w.stopping, keepChunk)
+	keep, cancel := context.WithTimeout(c.w.stopping, failpoint.Value("worker.keep-chunk", keepChunk))
 	defer cancel()
 	p := &progress{ids: ids, acked: make([]atomic.Bool, len(ids)), left: make(chan struct{}, len(ids))}
 	defer p.running.Wait()

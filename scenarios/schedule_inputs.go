@@ -1,0 +1,57 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+)
+
+const (
+	// sharedReaders are in the lists of both callers. They fill several small batches.
+	sharedReaders = 120
+	// backlogBatches is the size of a backlog in a schedule, but it has at most maxBacklogEvents: three batches as shipped.
+	backlogBatches, maxBacklogEvents = 40, 1500
+)
+
+// submitTwice is [faults.Site.SubmitTwice].
+func (env *Env) submitTwice(ctx context.Context, id string) (faults.Witness, error) {
+	first := newMarketing(env, id, "listed", sharedReaders)
+	second := newMarketing(env, id, "", 0)
+	for _, to := range slices.Backward(first.recipients) {
+		second.add(strings.Replace(to, "@subscribers.test", "@SUBSCRIBERS.test", 1))
+	}
+	for _, to := range first.recipients[:sharedReaders/10] {
+		first.add(strings.Replace(to, "@subscribers.test", "@Subscribers.TEST", 1))
+	}
+	var calls errgroup.Group
+	for _, caller := range []*marketing{first, second} {
+		caller.pace = 2 * time.Second // so that the calls overlap, and other faults can cut them off
+		calls.Go(func() error { return errorOf(caller.handOver(ctx, time.Time{})) })
+	}
+	if err := calls.Wait(); err != nil {
+		return faults.Witness{}, err
+	}
+	lines := len(first.recipients) + len(second.recipients)
+	return faults.Witness{Text: fmt.Sprintf("two calls with %d lines for %d recipients were accepted", lines, sharedReaders), Count: lines}, nil
+}
+
+// repeatCancellations is [faults.Site.RepeatCancellations].
+func (env *Env) repeatCancellations(ctx context.Context, id string) (faults.Witness, error) {
+	cancelled := groupOfCustomers(env, id, backlogBookings, time.Millisecond)
+	for i := range cancelled {
+		cancelled[i].Overtaken = true
+	}
+	newClients(env.Target, evidence.Now, env.Record).drive(ctx, evidence.Now(), cancelled, nil)
+	events := min(maxBacklogEvents, backlogBatches*env.System.kafkaBatch)
+	if err := env.produceCancellations(ctx, cancelled, events); err != nil {
+		return faults.Witness{}, err
+	}
+	return faults.Witness{Text: fmt.Sprintf("Kafka accepted %d repeated cancellations", events), Count: events}, nil
+}
