@@ -41,7 +41,9 @@ type burstCase struct {
 
 // burstRun is one burst. Its times count from the start of the burst.
 type burstRun struct {
-	Tickets Samples `json:"tickets"`
+	Latency percentiles `json:"latency_us"`
+	// Tickets is only in results of earlier releases. [Read] turns it into Latency.
+	Tickets Samples `json:"tickets,omitempty"`
 	// DueSeconds is when the last confirmation was due, ConfirmedSeconds when all had their response.
 	DueSeconds       float64 `json:"due_seconds"`
 	ConfirmedSeconds float64 `json:"confirmed_seconds"`
@@ -120,7 +122,7 @@ func (r *runner) burstRound(ctx context.Context, built riverBuild, repeat int, c
 		}
 		*into = append(*into, run)
 		r.say("burst: %s, %d connections, no process killed: confirmed after %.1f s, last ticket after %.1f s, p95 %s",
-			name, run.Connections, run.ConfirmedSeconds, run.LastSeconds, Repeats{run.Tickets}.P95().Millis())
+			name, run.Connections, run.ConfirmedSeconds, run.LastSeconds, millis(run.p95()))
 		return s.stop(ctx)
 	}
 	for i, c := range cases {
@@ -253,15 +255,17 @@ func (b *burstRun) read(ledger []smtp.Attempt, tickets schedule, start int64) (m
 			first[a.Recipient] = a.StoredAt
 		}
 	}
-	b.Tickets, b.Connections = nil, peakConnections(ledger)
+	var samples Samples
 	for _, t := range tickets {
 		at := first[t.Op.recipient]
 		if at == 0 {
 			missing++
 		}
-		b.Tickets = append(b.Tickets, between(start+int64(t.At), at))
+		samples = append(samples, between(start+int64(t.At), at))
 		b.LastSeconds = max(b.LastSeconds, time.Duration(at-start).Seconds())
 	}
+	b.Latency = samples.percentiles()
+	b.Connections = peakConnections(ledger)
 	return missing
 }
 
@@ -286,6 +290,16 @@ func peakConnections(ledger []smtp.Attempt) (peak int) {
 // burstRuns are the repeats of one sender.
 type burstRuns []burstRun
 
+// summarize replaces the samples of an earlier release with their percentiles.
+func (b burstRuns) summarize() {
+	for i, run := range b {
+		if len(run.Tickets) > 0 {
+			b[i].Latency = run.Tickets.percentiles()
+			b[i].Tickets = nil
+		}
+	}
+}
+
 // Cells returns the figures of a row of the document.
 func (b burstRuns) Cells() []string {
 	confirmed := spreadOver(b, func(r burstRun) float64 { return r.ConfirmedSeconds }).String() + " s"
@@ -302,13 +316,13 @@ func (b burstRuns) Cells() []string {
 	}
 }
 
-func (r burstRun) p95() float64 { return Repeats{r.Tickets}.P95().Median }
+func (r burstRun) p95() float64 { return inMillis(r.Latency.P95) }
 
 // cpu is the CPU time of one ticket in milliseconds, by program.
 func (b burstRuns) cpu() map[string]float64 {
 	var works []Work
 	for _, r := range b {
-		works = append(works, Work{Emails: len(r.Tickets), CPU: r.CPU})
+		works = append(works, Work{Emails: r.Latency.Count, CPU: r.CPU})
 	}
 	return cpuMillis(works, len(works))
 }
@@ -316,7 +330,7 @@ func (b burstRuns) cpu() map[string]float64 {
 // rate is the tickets per second from the start of the burst to its last ticket. For a sender that falls
 // behind, that is the most it can sustain; for one that keeps up, it is the rate of the arrivals.
 func (b burstRuns) rate() Spread {
-	return spreadOver(b, func(r burstRun) float64 { return float64(len(r.Tickets)) / r.LastSeconds })
+	return spreadOver(b, func(r burstRun) float64 { return float64(r.Latency.Count) / r.LastSeconds })
 }
 
 // goal is for the system's p95.

@@ -1,6 +1,8 @@
 package benchmarks
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -62,7 +64,7 @@ func TestBurstShowsTheMonolithBesideRiver(t *testing.T) {
 	t.Parallel()
 	run := func(p95 time.Duration, program string) burstRuns {
 		tickets := Samples{between(1, 1+int64(p95)), between(1, 1+int64(p95))}
-		return burstRuns{{Tickets: tickets, CPU: map[string]float64{program: 0.002, "Postgres": 0.004, "mail server and clients": 0.001}}}
+		return burstRuns{{Latency: tickets.percentiles(), CPU: map[string]float64{program: 0.002, "Postgres": 0.004, "mail server and clients": 0.001}}}
 	}
 	const ms = time.Millisecond
 	river := run(220*ms, "River")
@@ -73,4 +75,22 @@ func TestBurstShowsTheMonolithBesideRiver(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, text, "| ≤ 440 ms, twice River's | 440 ms | met |\n")
 	require.Contains(t, text, "| monolithd | 1 ms | – | 2 ms | – | – | 0.5 ms | 3.5 ms |\n| River | 1 ms |")
+}
+
+func TestSamplesOfAnOldBurstAreReadAndSavedAsPercentiles(t *testing.T) {
+	t.Parallel()
+	const burst = `[{"system": [{"tickets": [3000, 1000, 2000]}], "river": [{"tickets": [-1, 5000]}]}]`
+	path := filepath.Join(t.TempDir(), "old.json")
+	require.NoError(t, os.WriteFile(path, []byte(`{"burst": `+burst+`, "slow_burst": `+burst+`}`), 0o644))
+	old, err := Read(path)
+	require.NoError(t, err)
+	require.NoError(t, old.Save(path))
+	require.NotContains(t, readFile(t, path), `"tickets"`)
+
+	saved, err := Read(path)
+	require.NoError(t, err)
+	for _, c := range []burstCase{saved.Burst[0], saved.SlowBurst[0]} {
+		require.Equal(t, percentiles{Count: 3, P50: 2000, P95: 3000, P99: 3000, Max: 3000}, c.System[0].Latency)
+		require.Equal(t, "∞", millis(c.River[0].p95()))
+	}
 }

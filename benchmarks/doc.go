@@ -6,9 +6,8 @@
 //   - Every figure of the system stands beside its baseline: the same work, done by
 //     bare clients on the same infrastructure in the same run. The ratio of the two
 //     is the result; an absolute time depends on the machine and is never asserted.
-//   - [Result] keeps the raw samples and is saved after each section, so a section that
-//     fails loses nothing that was measured before. The document is made from the
-//     saved result alone.
+//   - [Result] is saved after each section, so a section that fails loses nothing that
+//     was measured before. The document is made from the saved result alone.
 //   - An email that did not arrive has an infinite latency and stays in its sample.
 //   - Latency counts from the intended time of an arrival (open loop), so a system
 //     that stalls cannot improve its own figures by keeping clients waiting.

@@ -18,8 +18,8 @@ func readFile(t *testing.T, path string) string {
 	return string(body)
 }
 
-// TestPublishedResultIsRenderedAgain: the saved samples of the published document
-// still give that document, with all of its sections.
+// TestPublishedResultIsRenderedAgain: the saved result of the published document
+// still gives that document, with all of its sections.
 func TestPublishedResultIsRenderedAgain(t *testing.T) {
 	t.Parallel()
 	r, err := Read("../docs/benchmarks/m06-notification.json")
@@ -39,6 +39,8 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 	}
 
 	require.NoError(t, r.Save(filepath.Join(dir, "again.json")))
+	savedAlike := readFile(t, filepath.Join(dir, "again.json")) == readFile(t, "../docs/benchmarks/m06-notification.json")
+	require.True(t, savedAlike, "the published JSON is not in the form that Save writes")
 	again, err := Read(filepath.Join(dir, "again.json"))
 	require.NoError(t, err)
 	require.Equal(t, r, again)

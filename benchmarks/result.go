@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 
 	"mailproof/harness/infra"
@@ -187,6 +188,10 @@ func Read(path string) (*Result, error) {
 	var r Result
 	if err := in.Decode(&r); err != nil {
 		return nil, fmt.Errorf("benchmark result %s: %w", path, err)
+	}
+	for _, c := range slices.Concat(r.Burst, r.SlowBurst) {
+		c.System.summarize()
+		c.River.summarize()
 	}
 	return &r, nil
 }

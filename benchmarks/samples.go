@@ -1,6 +1,7 @@
 package benchmarks
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -22,17 +23,37 @@ func between(from, to int64) int64 {
 	return time.Duration(max(0, to-from)).Microseconds()
 }
 
-// millis returns the samples in milliseconds and ascending order.
-func (s Samples) millis() []float64 {
-	all := make([]float64, len(s))
-	for i, us := range s {
-		all[i] = float64(us) / 1000
-		if us == never {
-			all[i] = math.Inf(1)
-		}
+// inMillis converts a sample to milliseconds.
+func inMillis(micros int64) float64 {
+	if micros == never {
+		return math.Inf(1)
 	}
-	slices.Sort(all)
-	return all
+	return float64(micros) / 1000
+}
+
+// quantile returns the sample of the nearest rank. s must not be empty.
+func (s Samples) quantile(p float64) int64 {
+	ascending := slices.Clone(s)
+	slices.SortFunc(ascending, func(a, b int64) int { return cmp.Compare(inMillis(a), inMillis(b)) })
+	rank := max(int(math.Ceil(p*float64(len(s)))), 1)
+	return ascending[rank-1]
+}
+
+// percentiles replace the samples of a repeat that has thousands, and is never pooled with another.
+// Each is one of the samples, so it is in microseconds and may be [never].
+type percentiles struct {
+	Count int   `json:"count"`
+	P50   int64 `json:"p50"`
+	P95   int64 `json:"p95"`
+	P99   int64 `json:"p99"`
+	Max   int64 `json:"max"`
+}
+
+func (s Samples) percentiles() percentiles {
+	if len(s) == 0 {
+		return percentiles{}
+	}
+	return percentiles{Count: len(s), P50: s.quantile(0.5), P95: s.quantile(0.95), P99: s.quantile(0.99), Max: s.quantile(1)}
 }
 
 // Repeats holds the samples of each repeat of one measurement.
@@ -67,7 +88,7 @@ func (r Repeats) quantile(p float64) Spread {
 	var figures []float64
 	for _, s := range r {
 		if len(s) > 0 {
-			figures = append(figures, s.millis()[max(int(math.Ceil(p*float64(len(s)))), 1)-1]) // nearest rank
+			figures = append(figures, inMillis(s.quantile(p)))
 		}
 	}
 	return spreadOf(figures...)

@@ -45,3 +45,13 @@ func TestRatioIsTakenRepeatByRepeat(t *testing.T) {
 	of, to := Repeats{samplesOf(2), samplesOf(30)}, Repeats{samplesOf(1), samplesOf(10)}
 	require.Equal(t, Spread{Median: 2.5, Min: 2, Max: 3}, ratio(of, to, 0.5))
 }
+
+func TestPercentilesAreSamplesOfTheNearestRank(t *testing.T) {
+	t.Parallel()
+	s := Samples{never}
+	for micros := int64(199); micros > 0; micros-- {
+		s = append(s, micros)
+	}
+	require.Equal(t, percentiles{Count: 200, P50: 100, P95: 190, P99: 198, Max: never}, s.percentiles())
+	require.Zero(t, Samples{}.percentiles())
+}
