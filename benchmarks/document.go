@@ -51,6 +51,8 @@ func markdown(r *Result, page, name string) (string, error) {
 		"over":   func(a, b float64) string { return number(a / b) },
 
 		"burstName": burstCase.name, "burstRate": burstRuns.rate, "burstCPU": burstRuns.cpu,
+		"killedRows": (*Peer).killedRows,
+
 		"mainGoals": r.mainGoals, "tableGoals": r.tableGoals, "backlogGoal": r.backlogGoal, "missedGoals": r.missedGoals,
 		"requiredRows": r.requiredRows, "requiredOrigins": r.requiredOrigins,
 		"splitExperiment": r.splitExperiment, "scarceExperiment": r.scarceExperiment,

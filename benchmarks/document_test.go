@@ -58,19 +58,27 @@ func TestTheReadmeQuotesThePublishedKills(t *testing.T) {
 	t.Parallel()
 	r, err := Read("../docs/benchmarks/m06-notification.json")
 	require.NoError(t, err)
-	byPolicy := map[string]Killed{}
-	for _, killed := range r.Peer.Killed {
-		byPolicy[killed.Policy] = killed
+	byPolicy := map[string]killedRow{}
+	for _, row := range r.Peer.killedRows() {
+		byPolicy[row.Policy] = row
 	}
-	require.Zero(t, byPolicy["at-most-once"].Duplicates)
+	require.Zero(t, byPolicy["at-most-once"].Duplicates.Max)
+	span := func(s Spread) string {
+		if s.Min == s.Max {
+			return number(s.Min)
+		}
+		return number(s.Min) + " to " + number(s.Max)
+	}
 	readme := readFile(t, "../README.md")
-	for what, count := range map[string]int{
-		"River's duplicates":                     byPolicy[""].Duplicates,
-		"the duplicates of at-least-once":        byPolicy["at-least-once"].Duplicates,
-		"the undelivered emails of at-most-once": byPolicy["at-most-once"].Undelivered,
+	for _, phrase := range []string{
+		fmt.Sprintf("Each sender ran [%d campaign", byPolicy[""].Campaigns),
+		fmt.Sprintf("River sent %s duplicates", span(byPolicy[""].Duplicates)),
+		fmt.Sprintf("`at-least-once` sent %s.", span(byPolicy["at-least-once"].Duplicates)),
+		fmt.Sprintf("left %s undelivered", span(byPolicy["at-most-once"].Undelivered)),
 	} {
-		// The figure must stand alone, in a paragraph about River: 17 is not a part of 1.17 or 17,000.
-		require.Regexp(t, fmt.Sprintf(`River.*[ *]%d[.,]?([ *]|\n)`, count), readme, "copy %s into README.md", what)
+		if !strings.Contains(readme, phrase) {
+			t.Errorf("README.md must say %q", phrase)
+		}
 	}
 }
 

@@ -13,7 +13,7 @@ type Peer struct {
 	System []Work `json:"system"`
 	// River has one entry for each number of kept connections.
 	River []PeerSetting `json:"river"`
-	// Killed is the system under at-most-once, the peer, and the system under at-least-once.
+	// Killed is the system under at-most-once, the peer, and the system under at-least-once, for each repeat in turn.
 	Killed []Killed `json:"killed"`
 }
 
@@ -53,7 +53,7 @@ type sender interface {
 
 type startSender func(context.Context) (sender, error)
 
-// peerSection lets the system and the peer take turns, then kills each of them in a campaign.
+// peerSection lets the system and the peer take turns, first in whole campaigns and then in campaigns with kills.
 func (r *runner) peerSection(ctx context.Context) error {
 	out := &Peer{River: []PeerSetting{{Connections: 8}, {Connections: 32}}}
 	built, err := r.buildRiver(ctx)
@@ -79,20 +79,64 @@ func (r *runner) peerSection(ctx context.Context) error {
 			r.say("peer: River with %d connections, %s emails/s", setting.Connections, number(work.PerSecond()))
 		}
 	}
-	for _, s := range []struct{ name, policy string }{{"notifyd", "at-most-once"}, {"River with go-mail", ""}, {"notifyd", "at-least-once"}} {
-		r.say("peer: %s is killed in a campaign", s.name)
-		start := river(out.Best().Connections)
-		if s.policy != "" {
-			start = r.withShortLease(s.policy)
+	return r.repeatKills(out, func(s killedSender) (Killed, error) {
+		if s.Policy == "" {
+			return r.measureKills(ctx, s.Name, river(out.Best().Connections))
 		}
-		killed, err := r.measureKills(ctx, s.name, start)
-		if err != nil {
-			return fmt.Errorf("%s, killed: %w", s.name, err)
+		return r.measureKills(ctx, s.Name, r.withShortLease(s.Policy))
+	})
+}
+
+// killedSender is a program and its policy, as in [Killed].
+type killedSender struct{ Name, Policy string }
+
+var killedSenders = []killedSender{{"notifyd", "at-most-once"}, {"River with go-mail", ""}, {"notifyd", "at-least-once"}}
+
+// repeatKills lets the senders take turns. One campaign says little, because its counts depend on the moment of each kill.
+func (r *runner) repeatKills(into *Peer, measure func(killedSender) (Killed, error)) error {
+	for i := range r.size.killRepeats {
+		for _, s := range killedSenders {
+			r.say("peer: %s is killed in a campaign, %d of %d", s.Name, i+1, r.size.killRepeats)
+			killed, err := measure(s)
+			if err != nil {
+				return fmt.Errorf("%s, killed: %w", s.Name, err)
+			}
+			killed.Policy = s.Policy
+			into.Killed = append(into.Killed, killed)
 		}
-		killed.Policy = s.policy
-		out.Killed = append(out.Killed, killed)
 	}
 	return nil
+}
+
+// killedRow has the counts of [Killed] over the campaigns of one sender.
+type killedRow struct {
+	killedSender
+	Campaigns                              int
+	Duplicates, Lost, Unknown, Undelivered Spread
+}
+
+// killedRows has one row for each sender, in the order of their turns.
+func (p *Peer) killedRows() (rows []killedRow) {
+	var senders []killedSender
+	campaigns := map[killedSender][]Killed{}
+	for _, k := range p.Killed {
+		s := killedSender{k.Name, k.Policy}
+		if campaigns[s] == nil {
+			senders = append(senders, s)
+		}
+		campaigns[s] = append(campaigns[s], k)
+	}
+	for _, s := range senders {
+		rows = append(rows, killedRow{
+			killedSender: s,
+			Campaigns:    len(campaigns[s]),
+			Duplicates:   spreadOver(campaigns[s], func(k Killed) float64 { return float64(k.Duplicates) }),
+			Lost:         spreadOver(campaigns[s], func(k Killed) float64 { return float64(k.Lost) }),
+			Unknown:      spreadOver(campaigns[s], func(k Killed) float64 { return float64(k.Unknown) }),
+			Undelivered:  spreadOver(campaigns[s], func(k Killed) float64 { return float64(k.Undelivered) }),
+		})
+	}
+	return rows
 }
 
 // withShortLease takes over the emails of a killed process as soon as the peer does.

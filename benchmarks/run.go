@@ -38,6 +38,7 @@ type size struct {
 	goalRepeats   int // of the ratios that are goals
 	longRepeats   int // of measurements that take a minute or more
 	burstRepeats  int
+	killRepeats   int
 	queueRepeats  int
 	uploadRepeats int
 	repeats       int // of every other measurement
@@ -60,14 +61,14 @@ type size struct {
 
 var (
 	fullSize = size{
-		goalRepeats: 5, longRepeats: 1, burstRepeats: 3, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
+		goalRepeats: 5, longRepeats: 1, burstRepeats: 3, killRepeats: 5, repeats: 2, tickets: 100, flood: 50_000, slowFlood: 10_000, baseline: 20_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second, 4 * time.Second},
 		prefetch:   []int{1, 10, 50}, queueRepeats: 3, queueSample: 5 * time.Second, queued: 15_000, queuedEmails: 8000,
 		uploadRepeats: 3, besideTickets: 500, burst: 5000, events: []int{2000, 20_000},
-		sectionBound: 15 * time.Minute, runBound: 90 * time.Minute,
+		sectionBound: 20 * time.Minute, runBound: 90 * time.Minute,
 	}
 	quickSize = size{
-		goalRepeats: 2, longRepeats: 1, burstRepeats: 1, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
+		goalRepeats: 2, longRepeats: 1, burstRepeats: 1, killRepeats: 1, repeats: 1, tickets: 50, flood: 10_000, slowFlood: 5_000, baseline: 6_000,
 		deadDelays: []time.Duration{time.Second, 2 * time.Second},
 		prefetch:   []int{1, 50}, queueRepeats: 1, queueSample: 2 * time.Second, queued: 12_000, queuedEmails: 4000,
 		uploadRepeats: 2, besideTickets: 100, burst: 500, events: []int{2000},
@@ -81,6 +82,7 @@ const MaxRepeats = 100
 // repeated returns the size with n repeats of each measurement, and with the time for them.
 func (s size) repeated(n int) size {
 	s.goalRepeats, s.longRepeats, s.burstRepeats, s.repeats = n, n, n, n
+	s.killRepeats = n
 	s.queueRepeats = n
 	s.uploadRepeats = n
 	s.sectionBound, s.runBound = time.Duration(n)*s.sectionBound, time.Duration(n)*s.runBound
