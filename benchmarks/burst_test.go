@@ -54,7 +54,7 @@ func TestBurstCountsFirstCopiesAndReportsALateLoad(t *testing.T) {
 	require.Zero(t, run.read(ledger, tickets, s))
 	late := run
 	late.ConfirmedSeconds, late.Retries = 2, 7
-	text, err := markdown(&Result{Burst: []burstCase{{Notifyds: 3, System: burstRuns{late}, River: burstRuns{run}}, {}}}, firstPage, "")
+	text, err := markdown(&Result{Burst: []burstCase{{Notifyds: 3, System: burstRuns{late}, River: burstRuns{run}}, {}}}, detailsPage, "")
 	require.NoError(t, err)
 	require.Contains(t, text, "| 0 ms | 3 notifyd, default settings | 2 | 2 s, **late**, 7 retries | 5 s | 4 s | 0.4 |\n| 0 ms | River | 2 | 1.01 s | 5 s | 4 s | 0.4 |\n\n")
 	require.NotContains(t, text, "0.4 tickets/s", "only the table has the rate")

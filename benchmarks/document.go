@@ -1,6 +1,7 @@
 package benchmarks
 
 import (
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
@@ -18,13 +19,14 @@ var templates embed.FS
 // page whose name ends with "-details.md", and a picture for each.
 func WriteDocument(r *Result, path string) error {
 	base := strings.TrimSuffix(path, filepath.Ext(path))
-	first, firstErr := markdown(r, firstPage, filepath.Base(path))
+	required := cmp.Or(r.requiredRun, r).onlyRequired()
+	first, firstErr := markdown(required, firstPage, filepath.Base(path))
 	details, detailsErr := markdown(r, detailsPage, filepath.Base(path))
 	if err := errors.Join(firstErr, detailsErr); err != nil {
 		return fmt.Errorf("benchmark document: %w", err)
 	}
 	return errors.Join(
-		writeFile(base+".svg", latencyPicture(r)), writeFile(base+"-details.svg", picture(r)),
+		writeFile(base+".svg", latencyPicture(required)), writeFile(base+"-details.svg", picture(r)),
 		writeFile(base+"-details.md", []byte(details)), writeFile(path, []byte(first)))
 }
 

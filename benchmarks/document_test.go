@@ -1,6 +1,7 @@
 package benchmarks
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -50,7 +51,7 @@ func TestTheReadmeQuotesThePublishedLatency(t *testing.T) {
 	t.Parallel()
 	r, err := Read("../docs/benchmarks/m06-notification.json")
 	require.NoError(t, err)
-	p95 := r.backlog().tickets(shippedLayout).Pooled().P95().Median
+	p95 := cmp.Or(r.requiredRun, r).backlog().tickets(shippedLayout).Pooled().P95().Median
 	require.Regexp(t, fmt.Sprintf(`\b%.0f ms\b`, p95), readFile(t, "../README.md"), "copy the figure into README.md")
 }
 
@@ -98,12 +99,14 @@ func TestOptionalSectionsLeaveNoHoles(t *testing.T) {
 func TestDocumentOfAFailedRunSaysSo(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "empty.md")
-	require.NoError(t, WriteDocument(&Result{Sections: []SectionOutcome{{Name: "hops", Error: "no broker answered"}, {Name: "burst", Error: "no peer"}}}, out))
+	failed := []SectionOutcome{{Name: "hops", Error: "no broker answered"}, {Name: "burst", Error: "no peer"}, {Name: "dead", Error: "no queue"}}
+	require.NoError(t, WriteDocument(&Result{Sections: failed}, out))
 	first, details := readFile(t, out), readFile(t, strings.TrimSuffix(out, ".md")+"-details.md")
 	require.Contains(t, details, "Not measured: no broker answered.")
 	require.Equal(t, 4, strings.Count(details, "| not measured |"))
 	require.Contains(t, details, "`burst` is incomplete:** no peer.")
-	require.Contains(t, first, "`burst` is incomplete:** no peer.")
+	require.Contains(t, first, "`dead` is incomplete:** no queue.")
+	require.NotContains(t, first, "no peer", "the first page has no burst")
 	require.Equal(t, 7, strings.Count(first, "| not measured |"))
 	require.NotContains(t, first, ": met")
 }

@@ -167,8 +167,9 @@ func (c *Comparison) upload() Spread {
 // drainRatio falls back on the sections "queues" and "marketing", which have one repeat of it.
 func (r *Result) drainRatio() Spread {
 	const releasedPrefetch = 10
+	fallsBack := len(r.Drains) == 0 && len(orZero(r.Marketing).Campaigns) > 0 && r.sameRun("queues", "marketing")
 	for _, q := range r.TicketQueue {
-		if len(r.Drains) == 0 && q.Prefetch == releasedPrefetch && len(orZero(r.Marketing).Campaigns) > 0 {
+		if fallsBack && q.Prefetch == releasedPrefetch {
 			return spreadOf(q.System / r.Marketing.Allowed(r.Machine.Cores))
 		}
 	}

@@ -2,6 +2,9 @@ package benchmarks
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 )
@@ -12,6 +15,78 @@ type Later struct {
 	Command  string    `json:"command"`
 	Revision string    `json:"revision"`
 	CPU      string    `json:"cpu"`
+}
+
+// readEarlier reads the result of which this run keeps a part.
+func (r *runner) readEarlier(now Machine) error {
+	switch {
+	case r.isRequiredRun():
+		return r.readSecondPage()
+	case r.cfg.Merge:
+		return r.readForMerge(now)
+	default:
+		return nil
+	}
+}
+
+// readSecondPage keeps the earlier result unless this run measures all of its sections again. It may be from any machine.
+func (r *runner) readSecondPage() error {
+	earlier, err := Read(r.resultPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("the second page cannot be kept: %w; measure all sections, or write another document", err)
+	}
+	if slices.ContainsFunc(earlier.Sections, func(s SectionOutcome) bool { return !isRequired(s.Name) }) {
+		r.earlier = earlier
+	}
+	return nil
+}
+
+// readForMerge refuses to change a page of another machine, because each page describes only one.
+func (r *runner) readForMerge(now Machine) (err error) {
+	if r.earlier, err = Read(r.resultPath()); err != nil {
+		return fmt.Errorf("nothing to merge into: %w", err)
+	}
+	changed := []*Result{r.earlier}
+	changesFirstPage := len(r.cfg.Only) == 0 || slices.ContainsFunc(r.cfg.Only, isRequired)
+	if changesFirstPage && r.earlier.requiredRun != nil {
+		changed = append(changed, r.earlier.requiredRun)
+	}
+	for _, page := range changed {
+		if then := page.Machine; then.Cores != now.Cores {
+			return fmt.Errorf("%s was measured on %d cores, and this machine has %d: measure all sections, or write another document", r.resultPath(), then.Cores, now.Cores)
+		}
+	}
+	return nil
+}
+
+// combined returns what this run has measured so far, with what it keeps of the earlier result.
+func (r *runner) combined() *Result {
+	if r.earlier == nil {
+		return r.result
+	}
+	if r.isRequiredRun() {
+		kept := *r.earlier
+		kept.requiredRun = r.result
+		return &kept
+	}
+	required := r.result.onlyRequired()
+	var all *Result
+	if len(r.cfg.Only) > 0 {
+		all = r.earlier.merged(r.result)
+	} else {
+		all = r.result.completed(r.earlier)
+		failed := slices.ContainsFunc(required.Sections, func(s SectionOutcome) bool { return s.Error != "" })
+		if !failed && len(required.Sections) == len(requiredSections) {
+			return all // this run has all of the first page
+		}
+	}
+	if r.earlier.requiredRun != nil {
+		all.requiredRun = r.earlier.requiredRun.merged(required)
+	}
+	return all
 }
 
 // merged returns r with the sections that later has measured. One that failed replaces nothing.
@@ -71,6 +146,9 @@ func (r *Result) origin(section string) *Later {
 	return nil
 }
 
+// sameRun reports whether one run has measured both sections. A ratio of their figures needs that.
+func (r *Result) sameRun(a, b string) bool { return *orZero(r.origin(a)) == *orZero(r.origin(b)) }
+
 func (r *Result) take(section string, from *Result) {
 	switch section {
 	case "hops":
@@ -112,15 +190,15 @@ func (r *Result) take(section string, from *Result) {
 
 // droppedSections are those of the existing document that a run of only some sections would discard.
 func (r *runner) droppedSections() (names []string) {
-	if r.cfg.Merge || len(r.cfg.Only) == 0 {
+	if r.cfg.Merge || r.isRequiredRun() || len(r.cfg.Only) == 0 {
 		return nil
 	}
 	existing, err := Read(r.resultPath())
 	if err != nil {
 		return nil
 	}
-	for _, s := range existing.Sections {
-		if !slices.Contains(r.cfg.Only, s.Name) {
+	for _, s := range slices.Concat(existing.Sections, orZero(existing.requiredRun).Sections) {
+		if !slices.Contains(r.cfg.Only, s.Name) && !slices.Contains(names, s.Name) {
 			names = append(names, s.Name)
 		}
 	}

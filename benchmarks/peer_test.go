@@ -23,7 +23,7 @@ func TestTheCampaignWithKillsIsRepeatedAndShownWithItsRange(t *testing.T) {
 		turn := len(peer.Killed)
 		return Killed{Name: s.Name, Duplicates: turn, Lost: 20 + turn, Unknown: 40 + turn, Undelivered: 60 + turn}, nil
 	}))
-	text, err := markdown(&Result{Peer: peer}, firstPage, "")
+	text, err := markdown(&Result{Peer: peer}, detailsPage, "")
 	require.NoError(t, err)
 	require.Contains(t, text, "| notifyd, `at-most-once` | 5 | 6 (0–12) | 26 (20–32) | 46 (40–52) | 66 (60–72) |\n"+
 		"| River with go-mail | 5 | 7 (1–13) | 27 (21–33) | 47 (41–53) | 67 (61–73) |\n"+

@@ -7,6 +7,28 @@ import (
 	"strings"
 )
 
+// requiredName is the name in [Config.Only] for a run of the required sections, which replaces only the first page.
+const requiredName = "required"
+
+// requiredSections measure what the requirements ask for (M6-12, M6-13, M6-17), and are all that the first page shows.
+var requiredSections = []string{"backlog", "latency", "queues", "dead"}
+
+func isRequired(section string) bool { return slices.Contains(requiredSections, section) }
+
+// onlyRequired returns r without the other sections.
+func (r *Result) onlyRequired() *Result {
+	required := &Result{Run: r.Run, Machine: r.Machine}
+	for _, s := range r.Sections {
+		if isRequired(s.Name) {
+			required.Sections = append(required.Sections, s)
+		}
+	}
+	for _, name := range requiredSections {
+		required.take(name, r)
+	}
+	return required
+}
+
 // requiredRow is one line of the table of the measurements that the specification asks for.
 type requiredRow struct {
 	What     string

@@ -1,6 +1,11 @@
 package benchmarks
 
 import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,12 +54,123 @@ func TestFirstPageHasTheRequiredMeasurementsBeforeAnyGoal(t *testing.T) {
 	require.Contains(t, details, "| no rate limit | 1 × 2 | 29 ms | 76 ms |")
 }
 
-func TestADefaultRunMeasuresEveryRequiredRow(t *testing.T) {
-	t.Parallel()
-	require.NotContains(t, optional, "latency")
-	r := &Result{}
-	for _, row := range r.requiredRows() {
-		require.Contains(t, Sections(), row.Section)
-		require.NotContains(t, optional, row.Section)
+func chosenNames(only ...string) (names []string) {
+	for _, s := range (&runner{cfg: Config{Only: only}}).chosen() {
+		names = append(names, s.name)
 	}
+	return names
+}
+
+func TestARequiredRunAndADefaultRunMeasureEveryRequiredRow(t *testing.T) {
+	t.Parallel()
+	require.NoError(t, Knows([]string{"required"}))
+	require.ErrorContains(t, Knows([]string{"required", "hops"}), "must stand alone")
+	required := chosenNames("required")
+	require.Equal(t, []string{"backlog", "latency", "queues", "dead"}, required)
+	for _, row := range (&Result{}).requiredRows() {
+		require.Contains(t, required, row.Section)
+	}
+	require.Subset(t, chosenNames(), append(required, "peer", "burst"))
+	require.NotContains(t, chosenNames(), "scale")
+	require.Equal(t, []string{"hops"}, chosenNames("hops"))
+}
+
+// replay runs the sections that cfg chooses without servers: each takes the figures of the published result,
+// except that the dead letters take deadMillis. The section named failing fails.
+type replay struct {
+	cfg        Config
+	revision   string
+	cores      int
+	deadMillis int64
+	failing    string
+}
+
+func (p replay) into(t *testing.T, out string) error {
+	t.Helper()
+	published, err := Read("../docs/benchmarks/m06-notification.json")
+	require.NoError(t, err)
+	published.Dead.Latency = samplesOf(p.deadMillis)
+	r := &runner{cfg: p.cfg, size: fullSize, result: &Result{Run: RunInfo{Revision: p.revision}, Machine: published.Machine}}
+	r.cfg.Out = out
+	r.cfg.Say = func(string) {}
+	r.result.Machine.Cores = p.cores
+	if err := r.readEarlier(r.result.Machine); err != nil {
+		return err
+	}
+	chosen := r.chosen()
+	for i, s := range chosen {
+		chosen[i].measure = func(r *runner, _ context.Context) error {
+			if s.name == p.failing {
+				return errors.New("no broker answered")
+			}
+			r.result.take(s.name, published)
+			return nil
+		}
+	}
+	return r.run(t.Context(), chosen)
+}
+
+func bothPages(t *testing.T, out string) (first, second string) {
+	t.Helper()
+	return readFile(t, out), readFile(t, strings.TrimSuffix(out, ".md")+"-details.md")
+}
+
+var (
+	wholeRun    = replay{revision: "commit-a", cores: 2, deadMillis: 7100}
+	requiredRun = replay{cfg: Config{Only: []string{"required"}}, revision: "commit-b", cores: 8, deadMillis: 7200}
+)
+
+func TestARequiredRunWritesAllOfTheFirstPageAndKeepsTheSecond(t *testing.T) {
+	t.Parallel()
+	out := filepath.Join(t.TempDir(), "doc.md")
+	require.NoError(t, wholeRun.into(t, out))
+	_, secondBefore := bothPages(t, out)
+	require.Empty(t, (&runner{cfg: Config{Out: out, Only: []string{"required"}}}).droppedSections())
+	require.NoError(t, requiredRun.into(t, out))
+	first, second := bothPages(t, out)
+	require.Equal(t, secondBefore, second)
+	require.Regexp(t, `(?s)with commit-a\..*\| processor \| .*, 2 cores \|`, second)
+	require.Regexp(t, `(?s)p50 7.2 s.*with commit-b\..*\| processor \| .*, 8 cores \|`, first)
+	require.NotRegexp(t, `commit-a|other run|[Nn]ot measured`, first)
+
+	alone := filepath.Join(t.TempDir(), "doc.md")
+	require.NoError(t, requiredRun.into(t, alone))
+	require.Equal(t, readFile(t, alone), first, "the earlier run adds nothing to the first page")
+
+	saved, err := Read(filepath.Join(filepath.Dir(out), "doc.json"))
+	require.NoError(t, err)
+	rendered := filepath.Join(t.TempDir(), "doc.md")
+	require.NoError(t, WriteDocument(saved, rendered))
+	firstAgain, secondAgain := bothPages(t, rendered)
+	require.Equal(t, first, firstAgain)
+	require.Equal(t, second, secondAgain)
+
+	require.NoError(t, wholeRun.into(t, out))
+	require.NotContains(t, readFile(t, out), "commit-b", "a whole run replaces both pages")
+}
+
+func TestAFailedRequiredSectionIsNotFilledFromAnotherRun(t *testing.T) {
+	t.Parallel()
+	out := filepath.Join(t.TempDir(), "doc.md")
+	require.NoError(t, wholeRun.into(t, out))
+	failed := requiredRun
+	failed.failing = "dead"
+	require.ErrorContains(t, failed.into(t, out), "no broker answered")
+	first, second := bothPages(t, out)
+	require.Contains(t, first, "dead-letter queue | not measured |")
+	require.NotContains(t, second, "no broker answered")
+}
+
+func TestARequiredRunKeepsOnlyAResultThatHasMore(t *testing.T) {
+	t.Parallel()
+	out := filepath.Join(t.TempDir(), "doc.md")
+	require.NoError(t, requiredRun.into(t, out))
+	later := requiredRun
+	later.revision = "commit-c"
+	require.NoError(t, later.into(t, out))
+	first, second := bothPages(t, out)
+	require.NotContains(t, first+second, "commit-b")
+
+	require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(out), "doc.json"), []byte(`{"schema": 1}`), 0o644))
+	require.ErrorContains(t, later.into(t, out), "the second page cannot be kept")
 }

@@ -46,6 +46,16 @@ type Result struct {
 
 	// Events are tickets behind other events in Kafka.
 	Events []*eventFlood `json:"events,omitempty"`
+
+	// requiredRun is a later run of the required sections. If it is set, the first page shows it, and
+	// only the second page shows the fields above.
+	requiredRun *Result
+}
+
+// savedResult is the JSON form of a [Result].
+type savedResult struct {
+	*Result
+	RequiredRun *Result `json:"required_run,omitempty"`
 }
 
 type RunInfo struct {
@@ -169,7 +179,7 @@ var numberList = regexp.MustCompile(`\[\n[-+.,\deE\s]+\]`)
 // Save writes the result to path. Lists of numbers stand on one line, so that the
 // file stays readable and a diff short.
 func (r *Result) Save(path string) error {
-	body, err := json.MarshalIndent(r, "", " ")
+	body, err := json.MarshalIndent(savedResult{r, r.requiredRun}, "", " ")
 	if err != nil {
 		return fmt.Errorf("benchmark result: %w", err)
 	}
@@ -186,9 +196,11 @@ func Read(path string) (*Result, error) {
 	in := json.NewDecoder(f)
 	in.DisallowUnknownFields() // a result of another version must not lose figures silently
 	var r Result
-	if err := in.Decode(&r); err != nil {
+	saved := savedResult{Result: &r}
+	if err := in.Decode(&saved); err != nil {
 		return nil, fmt.Errorf("benchmark result %s: %w", path, err)
 	}
+	r.requiredRun = saved.RequiredRun
 	for _, c := range slices.Concat(r.Burst, r.SlowBurst) {
 		c.System.summarize()
 		c.River.summarize()

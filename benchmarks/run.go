@@ -17,7 +17,8 @@ type Config struct {
 	Out string
 	// Logs receives the logs of all processes.
 	Logs string
-	// Only names the sections to run; empty means all but the optional ones.
+	// Only names the sections to run; empty means all but the optional ones. The name "required"
+	// stands alone: it runs the sections of the first page, and keeps the second page as it is.
 	Only []string
 	// Merge keeps the other sections of the result at Out. It must be from a machine with as many cores.
 	Merge bool
@@ -95,7 +96,7 @@ type runner struct {
 	stack   infra.Stack
 	started int // users of the stack so far, for their names
 	result  *Result
-	earlier *Result // that result is merged into; nil for none
+	earlier *Result // of which this run keeps a part; nil for none
 }
 
 type section struct {
@@ -130,7 +131,7 @@ var sections = []section{
 // optional sections run only when they are named.
 var optional = []string{"processes", "architectures", "scale"}
 
-// Sections lists the names that Config.Only knows.
+// Sections lists the sections that Config.Only can name.
 func Sections() []string {
 	var names []string
 	for _, p := range sections {
@@ -141,7 +142,13 @@ func Sections() []string {
 
 // Knows returns an error that names the first unknown section.
 func Knows(only []string) error {
+	if slices.Equal(only, []string{requiredName}) {
+		return nil
+	}
 	for _, name := range only {
+		if name == requiredName {
+			return fmt.Errorf("%q must stand alone; its sections are %s", requiredName, strings.Join(requiredSections, ", "))
+		}
 		if !slices.Contains(Sections(), name) {
 			return fmt.Errorf("unknown section %q, choose from %s", name, strings.Join(Sections(), ", "))
 		}
@@ -166,10 +173,8 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if err != nil {
 		return err
 	}
-	if cfg.Merge {
-		if err := r.readEarlier(machine); err != nil {
-			return err
-		}
+	if err := r.readEarlier(machine); err != nil {
+		return err
 	}
 	if dropped := r.droppedSections(); len(dropped) > 0 {
 		r.say("warning: this run removes the sections %s from %s; to keep them, press Ctrl-C before the first section ends, and add --merge",
@@ -187,12 +192,22 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		}
 		defer func() { err = errors.Join(err, r.stopInfra(ctx)) }()
 	}
-	return r.run(ctx, slices.DeleteFunc(slices.Clone(sections), func(p section) bool {
-		if len(cfg.Only) == 0 {
+	return r.run(ctx, r.chosen())
+}
+
+func (r *runner) isRequiredRun() bool { return slices.Contains(r.cfg.Only, requiredName) }
+
+func (r *runner) chosen() []section {
+	return slices.DeleteFunc(slices.Clone(sections), func(p section) bool {
+		switch {
+		case r.isRequiredRun():
+			return !isRequired(p.name)
+		case len(r.cfg.Only) == 0:
 			return slices.Contains(optional, p.name)
+		default:
+			return !slices.Contains(r.cfg.Only, p.name)
 		}
-		return !slices.Contains(cfg.Only, p.name)
-	}))
+	})
 }
 
 func (r *runner) run(ctx context.Context, chosen []section) error {
@@ -259,26 +274,8 @@ func (r *runner) resultPath() string {
 	return strings.TrimSuffix(r.cfg.Out, filepath.Ext(r.cfg.Out)) + ".json"
 }
 
-// readEarlier refuses the result of another machine, because the document describes only one.
-func (r *runner) readEarlier(now Machine) (err error) {
-	if r.earlier, err = Read(r.resultPath()); err != nil {
-		return fmt.Errorf("nothing to merge into: %w", err)
-	}
-	if then := r.earlier.Machine; then.Cores != now.Cores {
-		return fmt.Errorf("%s was measured on %d cores, and this machine has %d: measure all sections, or write another document", r.resultPath(), then.Cores, now.Cores)
-	}
-	return nil
-}
-
 func (r *runner) write() error {
-	result := r.result
-	switch {
-	case r.earlier == nil:
-	case len(r.cfg.Only) == 0:
-		result = result.completed(r.earlier)
-	default:
-		result = r.earlier.merged(result)
-	}
+	result := r.combined()
 	if err := result.Save(r.resultPath()); err != nil {
 		return err
 	}

@@ -57,12 +57,14 @@ type experiment struct {
 	Before      []ticketLatency
 	// MeasuredApart is set for a result of an earlier release, which has Before and After in different sections.
 	MeasuredApart bool
+	// twoRuns is set if those sections are also from different runs, which no ratio may mix.
+	twoRuns bool
 }
 
 // Finding compares the p95 of a layout with that after the split. It gives a ratio only if the ranges of
 // their repeats do not overlap, and is "" if there is nothing to compare.
 func (e experiment) Finding(l ticketLatency) string {
-	if !l.former || l.Measured() == "" || e.After.Measured() == "" {
+	if e.twoRuns || !l.former || l.Measured() == "" || e.After.Measured() == "" {
 		return ""
 	}
 	before := l.Tickets.P95()
@@ -83,7 +85,8 @@ func (r *Result) splitExperiment() experiment {
 	}
 	return experiment{
 		title: "With enough connections", Backlog: behind(after), MeasuredApart: before != after,
-		After: newTicketLatency("As shipped", after, shippedLayout),
+		twoRuns: before != after && !r.sameRun("backlog", "latency"),
+		After:   newTicketLatency("As shipped", after, shippedLayout),
 		Before: []ticketLatency{
 			newTicketLatency("One pool", before, onePoolLayout),
 			newTicketLatency("One queue", before, oneQueueLayout),

@@ -44,11 +44,15 @@ func benchCommand(binary string) *cobra.Command {
 		Long: `Starts Postgres, three RabbitMQ nodes and Kafka, measures the system and, in the
 same run, the same work done by bare clients, and writes a document with the
 specification's measurements. A second page, NAME-details.md, has the other figures.
-All raw samples are in the JSON next to it, from which --render writes both again.
+The results are in the JSON next to it, from which --render writes both again.
 
-On two cores a run takes 30 to 60 minutes, and a third of that with --quick. Nothing else
-should run meanwhile: the document says how busy the machine was. Each section is
-saved when it ends; Ctrl-C keeps what was saved and stops all servers.
+"--only required" measures the first page alone: backlog, latency, queues and dead.
+It keeps the second page as it is. Each page names its own commit and machine.
+
+On two cores that takes about 12 minutes. A whole run takes 40 to 70 minutes, or 10 to
+20 with --quick. Nothing else should run meanwhile: the document says how busy the
+machine was. Each section is saved when it ends; Ctrl-C keeps what was saved and
+stops all servers.
 
 Exit codes: 0 all was measured, 2 interrupted, 4 something was not measured (the
 document says what), 64 an invalid command line.
@@ -58,7 +62,7 @@ Sections:
   backlog        tickets behind 50,000 marketing emails, with separate and shared lanes
   latency        tickets with separate and shared pools, where connections are scarce
   tickets        the throughput of tickets from a filled queue
-  peer           a campaign, beside River
+  peer           a campaign beside River, without kills and with them
   beside         tickets while a campaign's list is uploaded
   limits         tickets and marketing under a provider's rate limit
   burst          a burst of tickets, beside River
@@ -73,6 +77,7 @@ Sections:
   scale          a campaign of 500,000
 The last four run only when --only names them; --from also runs recovery.`,
 		Example: `  mailproof bench                                     default sections, into ` + benchDocument + `
+  mailproof bench --only required                     only the first page of that document
   mailproof bench --quick --out runs/bench/quick.md   less of everything, elsewhere
   mailproof bench --only hops --out runs/bench/a.md   one section, elsewhere
   mailproof bench --only limits --merge               one section; the document keeps the others
@@ -91,7 +96,7 @@ The last four run only when --only names them; --from also runs recovery.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.only, "only", nil, "only these sections, separated by commas: "+strings.Join(benchmarks.Sections(), ","))
+	flags.StringSliceVar(&f.only, "only", nil, "only these sections, separated by commas: "+strings.Join(benchmarks.Sections(), ",")+"; or required")
 	flags.BoolVar(&f.merge, "merge", false, "keep the document's sections that this run does not measure")
 	flags.BoolVar(&f.quick, "quick", false, "measure less of everything")
 	seedFlag(cmd, &f.seed, "generate the same arrivals as an earlier run (default: new ones)")

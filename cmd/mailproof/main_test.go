@@ -77,6 +77,7 @@ func TestMistakesInTheCommandLine(t *testing.T) {
 		{"gate", "AC1"},
 		{"gate", "--only", "AC9"},
 		{"bench", "--only", "hoops"},
+		{"bench", "--only", "required,hops"},
 		{"chaos", "--scenario", "t9.9"},
 		{"chaos", "--scenario", "duplicate-events", "--disable-fault", "lose-250"},
 		{"crash-table", "--point", "nowhere"},

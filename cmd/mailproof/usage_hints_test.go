@@ -42,25 +42,44 @@ func TestAMistakeGetsTheRightCommand(t *testing.T) {
 	}
 }
 
+func dryRun(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "make", append([]string{"-C", repository, "-n"}, args...)...)
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "SCHEDULE=nightly") // a variable of the environment selects nothing
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func TestMakeBenchRunsTheRequiredSectionsUnlessOthersAreChosen(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ target, args, want string }{
+		{"bench", "", "--only required --seed 7"},
+		{"bench", "--quick", "--only required --seed 7 --quick"},
+		{"bench", "--merge --only scale", "--seed 7 --merge --only scale"},
+		{"bench", "--only=hops", "--seed 7 --only=hops"},
+		{"bench", "--from runs/latest", "--seed 7 --from runs/latest"},
+		{"bench-all", "", "--seed 7"},
+	} {
+		out, err := dryRun(t, c.target, "SEED=7", "ARGS="+c.args)
+		require.NoError(t, err, out)
+		require.Regexp(t, `(?m)/mailproof bench +`+c.want+` *$`, out)
+	}
+}
+
 func TestMakeRefusesASelectionThatItWouldDrop(t *testing.T) {
 	t.Parallel()
-	dryRun := func(line string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-C", repository, "-n"}, strings.Fields(line)...)...)
-		cmd.Env = append(os.Environ(), "MAKEFLAGS=", "SCHEDULE=nightly") // a variable of the environment selects nothing
-		out, err := cmd.CombinedOutput()
-		return string(out), err
-	}
 	for line, want := range map[string]string{
 		"bench ONLY=hops":          `make bench does not read ONLY; use ARGS="--merge --only SECTION"`,
+		"bench-all ONLY=hops":      `use ARGS="--merge --only SECTION"`,
 		"chaos SCHEDULE=mine.json": `ARGS="--schedule FILE"`,
 		"gate SCENARIO=AC5":        "use ONLY=AC5",
 	} {
-		out, err := dryRun(line)
+		out, err := dryRun(t, strings.Fields(line)...)
 		require.Error(t, err, line)
 		require.Contains(t, out, want)
 	}
 	for _, line := range []string{"gate ONLY=AC5", "gate chaos SCENARIO=lost-reply", "chaos ONLY=", "simulate-crashes SCHEDULE=x"} {
-		out, err := dryRun(line)
+		out, err := dryRun(t, strings.Fields(line)...)
 		require.NoError(t, err, out)
 	}
 }
