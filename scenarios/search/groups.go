@@ -77,13 +77,16 @@ func groupOrder(seed uint64) []int {
 	return append(order, last)
 }
 
-// everyGroup draws the first schedules. It sorts the longest to the front, so that none runs on when the others have
+// everyGroup draws the first schedules, from the seed alone. It sorts the longest to the front, so that none runs on when the others have
 // ended, and one that runs alone to the end.
 func (p *Plan) everyGroup() []scenarios.Schedule {
+	earlier := p.Planned
+	p.Planned = Coverage{} // or the nests would leave out what an earlier search has tried
 	all := make([]scenarios.Schedule, len(groups))
 	for i := range all {
 		all[i] = p.Next()
 	}
+	p.Planned = earlier
 	length := func(s scenarios.Schedule) time.Duration {
 		if alone(s) {
 			return 0
@@ -209,6 +212,8 @@ func (g group) drawFault(r *rand.Rand, s scenarios.Schedule, name string) (all [
 		all = append(all, leading("SENDING", time.Second, 0.5))
 	case g.faults == faults.GroupLimits:
 		f.After += scenarios.Duration(2 * time.Second)
+	case g.faults == faults.GroupStalls && k.Breaks(evidence.MailServer): // it outlasts the stalls, in which nothing is sent
+		fromStart(14*time.Second, 0.2)
 	case g == ticketQueue:
 		at(2*time.Second, longOutage)
 	case g == otherQueues && name == queueStopped:

@@ -21,7 +21,8 @@ func searchWith(t *testing.T, s *Search, each, length time.Duration) (ran []scen
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		s.Dir, s.Coverage = t.TempDir(), Coverage{}
+		s.Dir = t.TempDir()
+		s.Coverage = full() // as after many searches
 		s.execute = func(_ context.Context, schedule scenarios.Schedule, _ string) (reports.Scenario, error) {
 			_, err := schedule.Scenario("schedule")
 			result := reports.Scenario{Verdict: verify.Pass}
