@@ -43,3 +43,15 @@ func TestEachReportHasTheSearchAndBothRunsAndOpensWithItsFindings(t *testing.T) 
 	require.Equal(t, sum.Search, saved.Search)
 	require.Equal(t, first.Findings, saved.Scenarios[0].First.Findings)
 }
+
+func TestTheConclusionNamesTheFewKindsOfFaultThatWereNotTried(t *testing.T) {
+	t.Parallel()
+	last := func(verdict verify.Verdict, notTried ...string) string {
+		sentences := Summary{Search: &Search{Verdict: verdict, Schedules: 1, Tried: []string{"a"}, NotTried: notTried}}.Conclusion()
+		return sentences[len(sentences)-1]
+	}
+	require.Equal(t, "Not tried: b, c.", last(verify.Pass, "b", "c"))
+	require.Equal(t, "The report names the kinds that were not tried.", last(verify.Pass, make([]string, maxNamed+1)...))
+	require.Contains(t, last(verify.Pass), "1 of 1 kinds of fault were tried")
+	require.Contains(t, last(verify.Fail, "b"), "The search failed")
+}
