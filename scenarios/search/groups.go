@@ -210,8 +210,10 @@ func (g group) drawFault(r *rand.Rand, s scenarios.Schedule, name string) (all [
 	case name == faults.ProviderParallel: // before the other limits, and while emails take long enough to overlap
 		at(0, 2*time.Second)
 		all = append(all, leading("SENDING", time.Second, 0.5))
-	case g.faults == faults.GroupLimits:
-		f.After += scenarios.Duration(2 * time.Second)
+	case name == faults.ProviderRate:
+		at(2*time.Second, 3*time.Second)
+	case name == faults.ProviderQuota: // last, because it stops all emails
+		at(5*time.Second, f.Lasts.D())
 	case g.faults == faults.GroupStalls && k.Breaks(evidence.MailServer): // it outlasts the stalls, in which nothing is sent
 		fromStart(14*time.Second, 0.2)
 	case g == ticketQueue:
