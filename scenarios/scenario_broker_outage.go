@@ -197,14 +197,17 @@ func (c *checking) backlog() (b backlog, ok bool) {
 	if i < 0 {
 		return b, false
 	}
-	return backlogOf(c.History, c.Evidence, c.Faults[i]), true
+	return backlogOf(c.Evidence, c.Faults[i]), true
 }
 
-// backlogOf returns what waited at the first delivery after the outage's longest silence. The
-// fault's own end is recorded seconds later.
-func backlogOf(h *evidence.History, e *verify.Evidence, outage evidence.Fault) backlog {
-	var b backlog
-	b.resumed = resumedAt(deliveries(h), outage)
+// backlogOf returns what waited when RabbitMQ was available again. That is at the fault's end, or seconds
+// earlier if tickets already arrived again. Marketing shows nothing, because a worker needs no broker for
+// the chunks that it has.
+func backlogOf(e *verify.Evidence, outage evidence.Fault) backlog {
+	b := backlog{resumed: outage.End}
+	if at := resumedAt(ticketDeliveries(e), outage); at != 0 {
+		b.resumed = min(at, outage.End)
+	}
 	for _, key := range e.Keys {
 		m := e.Mails[key]
 		at := deliveredAt(m)
@@ -223,6 +226,17 @@ func backlogOf(h *evidence.History, e *verify.Evidence, outage evidence.Fault) b
 	slices.Sort(b.tickets)
 	slices.Sort(b.marketing)
 	return b
+}
+
+// ticketDeliveries are the times at which tickets were first stored, in order.
+func ticketDeliveries(e *verify.Evidence) (times []int64) {
+	for _, m := range e.Mails {
+		if m.Campaign == "" && m.Delivered() {
+			times = append(times, deliveredAt(m))
+		}
+	}
+	slices.Sort(times)
+	return times
 }
 
 // resumedAt is the end of the longest silence that lies in the fault's time or
@@ -306,7 +320,7 @@ func checkUrgentFirst(c *checking) {
 	last, middle := b.tickets[len(b.tickets)-1], b.tickets[len(b.tickets)/2]
 	before := func(t int64) int { n, _ := slices.BinarySearch(b.marketing, t); return n }
 	share := func(t int64) float64 { return 100 * float64(before(t)) / float64(len(b.marketing)) }
-	c.measure("tickets of the backlog delivered after", time.Duration(last-b.resumed).Seconds(), "s", "from the first delivery after the outage")
+	c.measure("tickets of the backlog delivered after", time.Duration(last-b.resumed).Seconds(), "s", "from the broker's return")
 	if end := b.marketing[len(b.marketing)-1]; end < math.MaxInt64 {
 		c.measure("marketing of the backlog delivered after", time.Duration(end-b.resumed).Seconds(), "s", fmt.Sprintf("the bucket allows %d/s", drainRate))
 	}

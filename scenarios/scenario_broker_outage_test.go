@@ -117,6 +117,13 @@ func TestBrokerOutageIsEvaluated(t *testing.T) {
 				}
 			},
 		},
+		"marketing went on during the outage": {
+			edit: func(r *outageRun) {
+				for i := int64(1); i < 20; i++ {
+					r.marketing[i] = storedAt(r.marketing[i].Key, 10*sec+i*sec/2)
+				}
+			},
+		},
 		"too few tickets waited": {
 			edit: func(r *outageRun) { r.tickets = r.tickets[:150] }, verdict: verify.Invalid,
 			found: "outage-backlog", text: "150 tickets and 249 marketing emails waited",
@@ -162,8 +169,7 @@ func TestBrokerOutageIsEvaluated(t *testing.T) {
 	}
 }
 
-// The backlog drains from the first delivery after the outage's silence, whenever
-// the cluster is known to be whole again.
+// After an outage, deliveries resume at the end of its longest silence.
 func TestTheBacklogDrainsFromTheEndOfTheSilence(t *testing.T) {
 	t.Parallel()
 	outage := evidence.Fault{Start: 10, End: 20}
