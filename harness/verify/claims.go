@@ -39,11 +39,20 @@ var failuresHaveACause = rule{
 // behind slow ones, counts as a missed time limit.
 func (e *Evidence) reportFailure(m *Mail, c claim, r *report) {
 	const text = "%s, and nothing from outside made it fail"
-	if e.reachedLimit(c) || e.costNothing(c) {
+	if e.reachedLimit(c) || e.timedOutBeforeDot(c) || e.costNothing(c) {
 		r.missed(e, c.At, c.end, m.Key, text, e.describe(c))
 		return
 	}
 	r.breach(m.Key, text, e.describe(c))
+}
+
+// shortestTimeout is the shortest of the timeouts before an email's final dot: the wait for a new session.
+const shortestTimeout = int64(2 * time.Second)
+
+// timedOutBeforeDot reports a claim that wrote no final dot, and lasted long enough for a timeout of its connection.
+func (e *Evidence) timedOutBeforeDot(c claim) bool {
+	wroteDot := slices.ContainsFunc(c.attempts, func(a *evidence.Attempt) bool { return a.DotAt > 0 })
+	return !wroteDot && c.end-e.requested(c) >= shortestTimeout
 }
 
 // claim is the time in which one worker owned the row of an email.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
 )
 
 func TestAnEmailMayBePostponedAfterThreeRecipientsOfItsDomainHaveFailed(t *testing.T) {
@@ -34,5 +35,21 @@ func TestAnEmailMayBePostponedAfterThreeRecipientsOfItsDomainHaveFailed(t *testi
 			require.NotContains(t, foundBy(res), "well-formed-history", explain(res))
 			require.Equal(t, c.excused, !slices.Contains(foundBy(res), "failures-have-a-cause"), explain(res))
 		})
+	}
+}
+
+// A mail server that stands still on a busy machine lets the wait for a new session time out.
+func TestAFailureBeforeTheDotMissesATimeLimitOnlyAfterTheShortestTimeout(t *testing.T) {
+	t.Parallel()
+	for took, missesLimit := range map[time.Duration]bool{time.Second: false, 2 * time.Second: true} {
+		w := newWorld("at-least-once", "plain")
+		m := w.mail("b1").confirmed().claimed(worker).try(brokenOff)
+		w.pass(took)
+		m.failed().claimed(worker).try().sent()
+		found := w.rest().evaluate().Findings
+		i := slices.IndexFunc(found, func(f verify.Finding) bool { return f.Invariant == "failures-have-a-cause" })
+		require.GreaterOrEqual(t, i, 0, took)
+		require.Equal(t, verify.Fail, found[i].Verdict, "the machine is quiet")
+		require.Equal(t, missesLimit, found[i].Limit, took)
 	}
 }
