@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nyaruka/phonenumbers"
+
 	"mailproof/harness/evidence"
 )
 
@@ -257,8 +259,20 @@ func (e *Evidence) postponed(m *Mail, c claim) string {
 	return ""
 }
 
+// domain is what a sender pauses as one: the domain of an email address, or the calling code of a phone number.
 func domain(address string) string {
+	if e164.MatchString(address) {
+		return callingCode(address)
+	}
 	return strings.ToLower(address[strings.LastIndexByte(address, '@')+1:])
+}
+
+// callingCode takes three digits for a code that no country has, such as the +999 of the harness's customers.
+func callingCode(number string) string {
+	if parsed, err := phonenumbers.Parse(number, ""); err == nil {
+		return fmt.Sprint("+", parsed.GetCountryCode())
+	}
+	return number[:len("+999")]
 }
 
 // rejectedSender returns an attempt that was rejected while the claim lasted and before

@@ -53,3 +53,40 @@ func TestAFailureBeforeTheDotMissesATimeLimitOnlyAfterTheShortestTimeout(t *test
 		require.Equal(t, missesLimit, found[i].Limit, took)
 	}
 }
+
+func TestAnSMSMayBePostponedAfterThreeNumbersOfItsCountryHaveFailed(t *testing.T) {
+	t.Parallel()
+	byRule := func(a *evidence.Attempt) {
+		a.Transport = evidence.TransportSMS
+		a.Fault = "dot:reply"
+	}
+	for name, c := range map[string]struct {
+		numbers []string // the last one is postponed
+		excused bool
+	}{
+		"one country":               {[]string{"+4915100000001", "+4916000000002", "+4930000000003", "+4917000000004"}, true},
+		"a code without a country":  {[]string{"+99920000001", "+99920000002", "+99910000003", "+99920000004"}, true},
+		"one is in another country": {[]string{"+4915100000001", "+4916000000002", "+4860000000003", "+4917000000004"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld("at-least-once", "plain")
+			for i, number := range c.numbers {
+				m := w.mail(simName(i))
+				m.key = "request:" + simName(i)
+				m.recipient = number
+				o := m.op(evidence.OpNotify, evidence.OpOK)
+				o.Booking = ""
+				o.Terms = evidence.Terms{SMS: true, Way: evidence.ByHTTP}
+				m.arrives().claimed(worker)
+				if i < 3 {
+					m.try(refuseAfterDot("503 Service is unavailable"), byRule).failed()
+				} else {
+					m.spared(time.Second)
+				}
+			}
+			res := w.rest().evaluate()
+			require.NotContains(t, foundBy(res), "well-formed-history", explain(res))
+			require.Equal(t, c.excused, !slices.Contains(foundBy(res), "failures-have-a-cause"), explain(res))
+		})
+	}
+}
