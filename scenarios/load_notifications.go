@@ -84,6 +84,8 @@ func (n Notification) problem() error {
 		return fmt.Errorf("key is %q and to is %q, and both must be set", n.Key, n.To)
 	case i >= 0:
 		return fmt.Errorf("step %d must be confirm, confirm-elsewhere, cancel, cancel-and-send-again, ask or mistake, and not together", i+1)
+	case slices.ContainsFunc(n.Then, func(s Step) bool { return s.Generation != 0 }):
+		return errors.New("a step has a generation, which only a booking has")
 	case n.OneBatch && (!n.Kafka || n.Attachment > 0 || slices.ContainsFunc(n.Then, func(s Step) bool { return s.Do == ConfirmElsewhere })):
 		return errors.New("one_batch needs kafka, and neither an attachment nor confirm-elsewhere")
 	case n.Attachment < 0 || n.Attachment > mostAttachment || n.Attachment > 0 && n.SMS:

@@ -45,11 +45,15 @@ func (b Booking) String() string {
 		text += fmt.Sprintf(", with a reminder after %.1f s", b.Reminder.D().Seconds())
 	}
 	for _, s := range b.Then {
+		request := string(s.Do)
+		if s.Generation > 0 {
+			request += fmt.Sprintf(" of generation %d", s.Generation)
+		}
 		if s.Together {
-			text += fmt.Sprintf(" together with %s", s.Do)
+			text += " together with " + request
 			continue
 		}
-		text += fmt.Sprintf(", %s after %.1f s", s.Do, s.After.D().Seconds())
+		text += fmt.Sprintf(", %s after %.1f s", request, s.After.D().Seconds())
 	}
 	return text
 }
@@ -65,6 +69,9 @@ type Step struct {
 	// Together sends the request at the same moment as the step before, or as the confirmation. After
 	// is then its delay from that moment.
 	Together bool `json:"together,omitempty"`
+	// Generation is the generation of the booking that the request names. An old one makes it a request that was
+	// delayed on its way. 0 means the latest that the customer has seen.
+	Generation int `json:"generation,omitempty"`
 }
 
 // Deed is the kind of a [Step].

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -14,18 +15,35 @@ import (
 	"mailproof/harness/targets"
 )
 
-// races reports a customer who sends requests at the same moment.
+// races reports a customer who sends requests at the same moment, or one that later requests have overtaken.
 func (b Booking) races() bool {
-	return slices.ContainsFunc(b.Then, func(s Step) bool { return s.Together })
+	return slices.ContainsFunc(b.Then, func(s Step) bool { return s.Together || s.Generation > 0 })
 }
 
-// drawRaces lets one in five of the customers who only book send requests that race.
+// drawRaces lets one in five of the customers who only book send requests that race. One in twenty of the rest sends a late request.
 func drawRaces(r *rand.Rand, customers []Booking, monolith bool) {
 	for i := range customers {
 		if b := &customers[i]; len(b.Then) == 0 && r.IntN(5) == 0 {
 			b.Then = drawRace(r, monolith)
 		}
 	}
+	if monolith {
+		return
+	}
+	for i := range customers {
+		if b := &customers[i]; len(b.Then) == 0 && r.IntN(20) == 0 {
+			b.Then = drawLateRequest(r)
+		}
+	}
+}
+
+// drawLateRequest reopens the booking, may cancel it again, and then repeats a request of its first generation.
+func drawLateRequest(r *rand.Rand) []Step {
+	steps := []Step{{After: early(r, time.Second), Do: Cancel}, {After: early(r, time.Second), Do: Reopen}}
+	if r.IntN(2) == 0 {
+		steps = append(steps, Step{After: early(r, time.Second), Do: Cancel})
+	}
+	return append(steps, Step{After: early(r, time.Second), Do: pick(r, []Deed{Confirm, Cancel, Reopen}), Generation: 1})
 }
 
 // drawRace draws up to three rounds of two to four requests. The first round has the confirmation.
@@ -64,7 +82,7 @@ func possibleRaces(t targets.Target, plan Plan) error {
 		case !answers:
 			return fmt.Errorf("customers of %s cannot send requests together", t.Name())
 		case i >= 0:
-			return fmt.Errorf("customer %s sends requests together, and so can only confirm, cancel, reopen and ask, not %q", b.Recipient, b.Then[i].Do)
+			return fmt.Errorf("customer %s sends requests together or names a generation, and so can only confirm, cancel, reopen and ask, not %q", b.Recipient, b.Then[i].Do)
 		}
 	}
 	return nil
@@ -118,8 +136,10 @@ func (r *racer) round(ctx context.Context, steps []Step, intended int64) error {
 	var all errgroup.Group
 	start := make(chan struct{})
 	for i, s := range steps {
-		o, way := r.opOf(r.booking, s.Do, r.generation), targets.Way{Booked: true, Process: i}
-		o.Generation, o.Intended = r.generation, intended
+		generation := cmp.Or(s.Generation, r.generation)
+		o, way := r.opOf(r.booking, s.Do, generation), targets.Way{Booked: true, Process: i}
+		o.Generation = generation
+		o.Intended = intended
 		all.Go(func() error {
 			<-start
 			if i > 0 && !pause(ctx, s.After.D()) {

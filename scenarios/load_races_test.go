@@ -52,6 +52,31 @@ func TestRequestsOfARoundAreOpenTogether(t *testing.T) {
 	})
 }
 
+func TestALateRequestNamesItsOwnGeneration(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var made []string
+		c := newClients(&answeringTarget{}, func() int64 { return 0 }, func(r evidence.Record) {
+			made = append(made, fmt.Sprint(r.Op.Name, " ", r.Op.Generation))
+		})
+		c.act(t.Context(), Booking{ID: "b1", Then: []Step{{Do: Cancel}, {Do: Reopen}, {Do: Cancel}, {Do: Reopen, Generation: 1}}}, 0)
+		require.Equal(t, []string{"confirm 1", "cancel 1", "reopen 1", "cancel 2", "reopen 1"}, made)
+	})
+}
+
+func TestDrawnCustomersRepeatEachRequestLate(t *testing.T) {
+	t.Parallel()
+	customers, err := DrawCustomers(rand.New(rand.NewPCG(1, 1)), 4000, 25, false)
+	require.NoError(t, err)
+	endings := map[string]bool{}
+	for _, b := range customers {
+		if last := len(b.Then) - 1; last > 0 && b.Then[last].Generation == 1 {
+			endings[fmt.Sprint(b.Then[last].Do, " after ", b.Then[last-1].Do)] = true
+		}
+	}
+	require.Len(t, endings, 6, "each of three requests meets an open and a cancelled booking")
+}
+
 func TestDrawnCustomersRace(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(40) {

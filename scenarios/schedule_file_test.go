@@ -57,6 +57,8 @@ func TestAMistakeInAScheduleIsNamed(t *testing.T) {
 			`"0s", "phone": "+15005550006"}, {"id": "b", "recipient": "b@customers.test", "phone": "+1 (500) 555-0006", "at": "0s"}`),
 		`customer "a": monolithd has no step reopen`:                              with(`"0s"}],`, `"0s", "then": [{"do": "reopen"}]}], "monolith": true,`),
 		`customer "a": monolithd has no field overtaken`:                          with(`"0s"}],`, `"0s", "overtaken": true}], "monolith": true,`),
+		`customer "a": monolithd has no field generation`:                         with(`"0s"}],`, `"0s", "then": [{"do": "cancel", "generation": 1}]}], "monolith": true,`),
+		`customer "a": generation is -1`:                                          with(`"0s"}],`, `"0s", "then": [{"do": "cancel", "generation": -1}]}],`),
 		`customers 1 and 2 have the id "a"`:                                       with(`"0s"}`, `"0s"}, {"id": "a", "recipient": "b@customers.test", "at": "0s"}`),
 		`customer 1 and customer 2 both get their messages at "a@customers.test"`: with(`"0s"}`, `"0s"}, {"id": "b", "recipient": "a@customers.test", "at": "0s"}`),
 		`customer 1 and notification 1 both get their messages at "+15005550006"`: with(`"0s"}]`,
