@@ -3,6 +3,7 @@ package scenarios
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -77,12 +78,29 @@ func drawRace(r *rand.Rand, monolith bool) (steps []Step) {
 func possibleRaces(t targets.Target, plan Plan) error {
 	_, answers := t.(targets.Answering)
 	for _, b := range plan.DuringFaults {
-		switch i := slices.IndexFunc(b.Then, func(s Step) bool { return !s.Do.isRequest() }); {
-		case !b.races():
-		case !answers:
+		if b.races() && !answers {
 			return fmt.Errorf("customers of %s cannot send requests together", t.Name())
-		case i >= 0:
-			return fmt.Errorf("customer %s sends requests together or names a generation, and so can only confirm, cancel, reopen and ask, not %q", b.Recipient, b.Then[i].Do)
+		}
+		if err := b.raceProblem(); err != nil {
+			return fmt.Errorf("customer %s: %w", b.Recipient, err)
+		}
+	}
+	return nil
+}
+
+// raceProblem finds a step that cannot race, or whose generation the booking cannot have reached.
+func (b Booking) raceProblem() error {
+	latest := 1
+	for _, s := range b.Then {
+		switch {
+		case b.races() && !s.Do.isRequest():
+			return fmt.Errorf("with together or generation in a step, each step must be confirm, cancel, reopen or ask, not %q", s.Do)
+		case s.Generation != 0 && s.Do == Ask:
+			return errors.New("ask has no generation: it reads the latest")
+		case s.Generation < 0 || s.Generation > latest:
+			return fmt.Errorf("generation is %d, and must be from 1 to %d: each earlier reopen adds one", s.Generation, latest)
+		case s.Do == Reopen:
+			latest++
 		}
 	}
 	return nil
@@ -137,7 +155,8 @@ func (r *racer) round(ctx context.Context, steps []Step, intended int64) error {
 	start := make(chan struct{})
 	for i, s := range steps {
 		generation := cmp.Or(s.Generation, r.generation)
-		o, way := r.opOf(r.booking, s.Do, generation), targets.Way{Booked: true, Process: i}
+		way := targets.Way{Booked: true, Process: i}
+		o := r.opOf(r.booking, s.Do, generation)
 		o.Generation = generation
 		o.Intended = intended
 		all.Go(func() error {

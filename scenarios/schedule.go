@@ -299,15 +299,15 @@ func (s Schedule) stepsProblem() error {
 			if deeds := []Deed{Confirm, Cancel, Reopen, Ask, ConfirmAgain, CancelAgain, ConfirmElsewhere}; !slices.Contains(deeds, step.Do) {
 				return fmt.Errorf("customer %q: no step is called %q; there are %v", b.ID, step.Do, deeds)
 			}
-			if step.Generation < 0 {
-				return fmt.Errorf("customer %q: generation is %d; a booking's generations count from 1", b.ID, step.Generation)
-			}
 			if s.Monolith && step.Generation > 0 {
 				return fmt.Errorf("customer %q: monolithd has no field generation", b.ID)
 			}
 			if s.Monolith && !slices.Contains([]Deed{Confirm, Cancel, Ask}, step.Do) {
 				return fmt.Errorf("customer %q: monolithd has no step %s; it has %s, %s and %s", b.ID, step.Do, Confirm, Cancel, Ask)
 			}
+		}
+		if err := b.raceProblem(); err != nil {
+			return fmt.Errorf("customer %q: %w", b.ID, err)
 		}
 	}
 	return nil

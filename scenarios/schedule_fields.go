@@ -41,6 +41,14 @@ func (c *fieldChecker) value(field string, t reflect.Type) error {
 		return c.value(field, t.Elem())
 	case t.Kind() == reflect.Slice && next == '[':
 		return c.each(func() error { return c.value(field, t.Elem()) })
+	case t.Kind() == reflect.Map && next == '{':
+		return c.each(func() error {
+			key, err := c.in.Token()
+			if err != nil {
+				return err
+			}
+			return c.value(fmt.Sprintf("%s %q", field, key), t.Elem())
+		})
 	case t.Kind() == reflect.Struct && next == '{':
 		known := fieldTypes(t)
 		seen := map[string]bool{}

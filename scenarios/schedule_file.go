@@ -104,7 +104,7 @@ func atLine(body []byte, offset int64, err error) error {
 
 func wrongType(field string, e *json.UnmarshalTypeError) error {
 	want := map[reflect.Kind]string{
-		reflect.Struct: "an object", reflect.Slice: "a list", reflect.String: "a string", reflect.Bool: "true or false",
+		reflect.Struct: "an object", reflect.Map: "an object", reflect.Slice: "a list", reflect.String: "a string", reflect.Bool: "true or false",
 		reflect.Float64: "a number", reflect.Int: "a whole number", reflect.Uint64: "a whole number from 0 on",
 	}[e.Type.Kind()]
 	if field == "" {
