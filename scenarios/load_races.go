@@ -16,7 +16,7 @@ import (
 	"mailproof/harness/targets"
 )
 
-// races reports a customer who sends requests at the same moment, or one that later requests have overtaken.
+// races reports a customer who sends requests at the same moment, or sends a request that names its generation.
 func (b Booking) races() bool {
 	return slices.ContainsFunc(b.Then, func(s Step) bool { return s.Together || s.Generation > 0 })
 }

@@ -259,7 +259,8 @@ func (e *Evidence) postponed(m *Mail, c claim) string {
 	return ""
 }
 
-// domain is what a sender pauses as one: the domain of an email address, or the calling code of a phone number.
+// domain returns the domain of an email address, or the calling code of a phone number. A sender may postpone all
+// messages to it after several have failed.
 func domain(address string) string {
 	if e164.MatchString(address) {
 		return callingCode(address)
