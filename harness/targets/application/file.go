@@ -78,6 +78,8 @@ type File struct {
 	PrepareEachRun bool `yaml:"prepare-each-run"`
 	// CopyFolder says that each run gets a real copy of Dir, instead of an overlay.
 	CopyFolder bool `yaml:"copy-folder"`
+	// Share are the files, folders and sockets of the machine that the commands really reach. [Load] makes them absolute.
+	Share []string `yaml:"share"`
 	// StartTimeout is how long a process may take until it answers at [Program.Ready]; 0 means a minute.
 	StartTimeout time.Duration `yaml:"start-timeout"`
 	// SMTPPorts are the fixed ports of the mail server; nil means the usual ones.
@@ -204,7 +206,7 @@ func Load(path string) (File, error) {
 	if f.lines, err = decode(data, &f); err == nil {
 		f.Open = strings.TrimSpace(f.Open)
 		f.WithinWritten = f.lines["within"] > 0
-		err = cmp.Or(f.checkOrders(), f.checkDomain(), f.checkCancel(), f.checkFlood(), f.checkServices(), f.checkProcesses(), f.checkEnv(), f.checkLimits())
+		err = cmp.Or(f.checkOrders(), f.checkDomain(), f.checkCancel(), f.checkFlood(), f.checkServices(), f.checkProcesses(), f.checkEnv(), f.checkShare(), f.checkLimits())
 	}
 	if err != nil {
 		return f, fmt.Errorf("%s: %w", path, err)

@@ -53,6 +53,8 @@ func of(kind reflect.Type, path string) (object, error) {
 	case path == "env":
 		assignment := matching(`[^=]+=[\s\S]*`, "NAME=value")
 		return value(mapOf(value(scalars()...)), list(assignment)), nil
+	case kind == reflect.TypeFor[[]string]():
+		return value(append(scalars(), list(value(scalars()...)))...), nil
 	case kind == reflect.TypeFor[[]int]():
 		port := value(number("integer"), matching(whole, "a port"))
 		return value(list(port), number("integer"), words(whole, "ports such as 25, 587")), nil

@@ -92,13 +92,14 @@ func TestSchemaAgreesWithTheParser(t *testing.T) {
 			"orders: '7'", "idempotent: yes", "prepare-each-run: Never", "prepare-each-run: on", "prepare: true", "allow:", "allow: {lost: ANY, failed-orders: 2, avoidable: '1'}",
 			"services: postgres, redis", "services: [PostgreSQL, mariadb, valkey, kafka, rabbitmq, mysql, ~]", "services: ''",
 			"smtp-ports: 2525", "smtp-ports: 25, 26", "smtp-ports: ['25', 26]", "smtp-ports: []",
+			"share: /run/postgresql", "share: [../uploads, ~/.cache]", "share: []",
 			"env: [A=b, C=]", "env: {A: 1, B: true, C: }", "processes: {a: x}", "processes: {a: {run: x, single: yes, kill: Off, again: 5}}",
 			"x-base: &b {run: x, kill: false}\nprocesses: {a: {<<: *b, single: y}}",
 		},
 		false: {
 			"ordres: 3", "idempotent: never", "prepare-each-run: always", "orders: many", "orders: 1.5", "within: soon", "within: 1 30s", "within: -1", "prepare: [a]",
 			"allow: {lots: 1}", "allow: {lost: all}", "allow: {lost: -1}", "allow: {x-a: 1}", "services: [postgress]", "services: postgresredis",
-			"smtp-ports: [smtp]", "env: [A]", "env: {A: [b]}", "processes: [a]", "processes: {a: }", "processes: {a: {again: 1s}}",
+			"smtp-ports: [smtp]", "share: {a: b}", "env: [A]", "env: {A: [b]}", "processes: [a]", "processes: {a: }", "processes: {a: {again: 1s}}",
 			"processes: {a: {run: x, singel: yes}}", "processes: {a: {run: x, kill: nope}}",
 		},
 	} {
