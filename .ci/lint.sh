@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # make lint: everything a machine can see of the repository. Prints each breach
-# and exits 1 if there was one. ONLY="api names" or SKIP=new-go choose steps.
+# and exits 1 if there was one. ONLY="vet imports" or SKIP=new-go choose steps.
 set -uo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
@@ -69,8 +69,8 @@ other_systems() {
     GOOS=$os "$GO" build ./fakes/... ./cmd/mailproof || { echo "on $os; a file that needs Linux begins with //go:build linux"; return 1; }
   done
 }
-# What a release had is still there: see .ci/released.
-released() { "$GO" -C .ci build -o ../bin/ci/ ./released && bin/ci/released "$1"; }
+# The last release's migrations are unchanged, and its fakes' Go API still works: see .ci/compatible.
+compatible() { "$GO" -C .ci build -o ../bin/ci/ ./compatible && bin/ci/compatible "$1" 2f55f719; }
 # Go code that was written after this commit has no compressed statements: see .ci/plain.
 plain() { "$GO" -C .ci build -o ../bin/ci/ ./plain && bin/ci/plain 34a8cde4; }
 quietly() { local out; out=$("$@" 2>&1) || { echo "$out"; return 1; }; }
@@ -133,10 +133,8 @@ step imports imports
 step shell shell_syntax
 step contents forbidden
 step other-os other_systems
-step api released api
-step public released public
-step names released names
-step migrations released migrations
+step fakes compatible fakes
+step migrations compatible migrations
 step guards quietly "$GO" -C .ci test -count=1 ./...
 step mutants "$GO" run ./cmd/mailproof mutants --check
 if ((steps == 0)); then

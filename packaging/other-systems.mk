@@ -1,7 +1,7 @@
 # The Makefile reads this outside Linux. A target that cannot work there stops before it builds anything, and prints
 # the command that does its job, or says that none does.
 
-native := help build install uninstall clean fmt public-names mailpit simulate simulate-census simulate-crashes
+native := help build install uninstall clean fmt mailpit simulate simulate-census simulate-crashes
 # These are commands of mailproof's image.
 in-image := demo chaos gate search fuzz
 # These need the source and Go, which that image lacks.
