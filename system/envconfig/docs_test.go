@@ -50,11 +50,11 @@ func monolithSettings(t *testing.T, monolithd, notifyd []reflect.StructTag) stri
 	var shared []string
 	for _, tag := range monolithd {
 		hasSameRow := func(other reflect.StructTag) bool {
-			return tag.Get("env") == other.Get("env") && tag.Get("envDefault") == other.Get("envDefault") && tag.Get("doc") == other.Get("doc")
+			differs := func(key string) bool { return tagOf("MONOLITHD_", tag, key) != tagOf("NOTIFYD_", other, key) }
+			return !slices.ContainsFunc([]string{"env", "required", "envDefault", "doc"}, differs)
 		}
 		if slices.ContainsFunc(notifyd, hasSameRow) {
-			name, _, _ := strings.Cut(tag.Get("env"), ",")
-			shared = append(shared, "MONOLITHD_"+name)
+			shared = append(shared, "MONOLITHD_"+tag.Get("env"))
 		} else {
 			own = append(own, tag)
 		}
@@ -68,9 +68,10 @@ func TestASettingOfMonolithdKeepsItsRowUnlessNotifydHasTheSame(t *testing.T) {
 	notifyd := []reflect.StructTag{`env:"LEASE" envDefault:"45s" doc:"a time"`}
 	for tag, hasRow := range map[reflect.StructTag]bool{
 		notifyd[0]: false,
-		`env:"LEASE" envDefault:"1m" doc:"a time"`:           true,
-		`env:"LEASE" envDefault:"45s" doc:"another time"`:    true,
-		`env:"LEASE,required" envDefault:"45s" doc:"a time"`: true,
+		`env:"LEASE" envDefault:"1m" doc:"a time"`:                  true,
+		`env:"LEASE" envDefault:"45s" doc:"another time"`:           true,
+		`env:"LEASE" required:"true" envDefault:"45s" doc:"a time"`: true,
+		`env:"LEASE" monolithd.envDefault:"1m" doc:"a time"`:        true,
 	} {
 		text := monolithSettings(t, []reflect.StructTag{tag}, notifyd)
 		require.Equal(t, 1, strings.Count(text, "`MONOLITHD_LEASE`"), tag)
@@ -83,8 +84,8 @@ func TestDocsGiveTheHarnessEveryDefault(t *testing.T) {
 	var lines []string
 	for _, s := range services {
 		for _, tag := range tags(t, s.dir, s.config) {
-			name, _, _ := strings.Cut(tag.Get("env"), ",")
-			lines = append(lines, fmt.Sprintf(`  "%s_%s": {"default": %q, "secret": %t}`, strings.ToUpper(s.name), name, tag.Get("envDefault"), tag.Get("secret") != ""))
+			prefix := strings.ToUpper(s.name) + "_"
+			lines = append(lines, fmt.Sprintf(`  "%s": {"default": %q, "secret": %t}`, prefix+tag.Get("env"), tagOf(prefix, tag, "envDefault"), tag.Get("secret") != ""))
 		}
 	}
 	docgen.File(t, repository+"/internal/settings/defaults.json", "{\n"+strings.Join(lines, ",\n")+"\n}\n")
@@ -97,14 +98,15 @@ func settingsTable(t *testing.T, prefix string, variables []reflect.StructTag) s
 	escape := strings.NewReplacer("|", `\|`, "<", "&lt;", "*", `\*`)
 	rows := []string{"| variable | default | meaning |\n|---|---|---|\n"}
 	for _, tag := range variables {
-		name, options, _ := strings.Cut(tag.Get("env"), ",")
-		doc, value := tag.Get("doc"), ""
+		name := tag.Get("env")
+		doc := tagOf(prefix, tag, "doc")
+		value := tagOf(prefix, tag, "envDefault")
 		require.NotEmpty(t, doc, "%s%s has no help text", prefix, name)
 		require.NotRegexp(t, requirementCode, doc, "%s%s: say the fact, not the code of a requirement", prefix, name)
-		if strings.Contains(options, "required") {
+		if tagOf(prefix, tag, "required") == "true" {
 			value = "**required**"
-		} else if tag.Get("envDefault") != "" {
-			value = "`" + tag.Get("envDefault") + "`"
+		} else if value != "" {
+			value = "`" + value + "`"
 		}
 		rows = append(rows, fmt.Sprintf("| `%s%s` | %s | %s |\n", prefix, name, value, escape.Replace(doc)))
 	}
@@ -119,7 +121,9 @@ func tags(t *testing.T, dir, name string) (found []reflect.StructTag) {
 		if f.Tag != nil {
 			tag, err := strconv.Unquote(f.Tag.Value)
 			require.NoError(t, err)
-			found = append(found, reflect.StructTag(tag))
+			if tag != `env:"-"` {
+				found = append(found, reflect.StructTag(tag))
+			}
 		} else if len(f.Names) == 0 {
 			switch embedded := f.Type.(type) {
 			case *ast.Ident:

@@ -2,11 +2,14 @@
 // variables into a struct, and lists it for people. The struct's fields carry
 // tags:
 //
-//	env         the variable without the service's prefix, and "required", "notEmpty"
+//	env         the variable without the service's prefix; "-" for a field that is none
+//	required    "true" if it must be set, and not be empty
 //	envDefault  its value when it is not set
 //	doc         its meaning
 //	zero        "allowed" for a number or duration that may be zero
 //	secret      "url" masks passwords and queries of URLs, "all" the whole value
+//
+// In a struct that several services embed, a tag such as monolithd.envDefault holds for that service alone.
 //
 // It guarantees that each error names a variable, never a field, and that no error of its own
 // quotes a secret. Beyond [AboveZero], the service validates the values.
@@ -36,40 +39,33 @@ import (
 // Read fills a T from vars, or from the process's environment when vars is nil.
 // There is an error for each variable that is missing or cannot be read; the
 // others are read all the same.
-func Read[T any](prefix string, vars map[string]string) (T, []error) {
-	var c T
+func Read[T any](prefix string, vars map[string]string) (c T, problems []error) {
+	values := Copy(vars)
+	for _, f := range fields(reflect.TypeFor[T]()) {
+		name := nameOf(prefix, f)
+		values[name] = cmp.Or(values[name], tagOf(prefix, f.Tag, "envDefault"))
+		if values[name] == "" && tagOf(prefix, f.Tag, "required") == "true" {
+			problems = append(problems, fmt.Errorf("%s: must be set", name))
+		}
+	}
 	parsers := map[reflect.Type]env.ParserFunc{
 		reflect.TypeFor[time.Duration](): func(text string) (any, error) { return duration.Parse(text) },
 	}
-	err := env.ParseWithOptions(&c, env.Options{Prefix: prefix, Environment: orProcess(vars), FuncMap: parsers})
-	var all env.AggregateError
-	switch {
-	case err == nil:
-		return c, nil
-	case !errors.As(err, &all):
-		return c, []error{err}
-	}
-	problems := make([]error, len(all.Errors))
-	for i, e := range all.Errors {
-		problems[i] = problem[T](prefix, e)
+	err := env.ParseWithOptions(&c, env.Options{Prefix: prefix, Environment: values, FuncMap: parsers})
+	all, _ := errors.AsType[env.AggregateError](err) // the library returns no other type
+	for _, err := range all.Errors {
+		if parse, ok := errors.AsType[env.ParseError](err); ok {
+			err = fmt.Errorf("%s: %w", variable[T](prefix, parse.Name), parse.Err)
+		}
+		problems = append(problems, err)
 	}
 	return c, problems
 }
 
-func problem[T any](prefix string, err error) error {
-	var parse env.ParseError
-	var unset env.VarIsNotSetError
-	var empty env.EmptyVarError
-	switch {
-	case errors.As(err, &parse):
-		return fmt.Errorf("%s: %w", variable[T](prefix, parse.Name), parse.Err)
-	case errors.As(err, &unset):
-		return fmt.Errorf("%s: must be set", unset.Key)
-	case errors.As(err, &empty):
-		return fmt.Errorf("%s: must not be empty", empty.Key)
-	default:
-		return err
-	}
+// tagOf prefers the tag that is only for the service with this prefix.
+func tagOf(prefix string, tags reflect.StructTag, key string) string {
+	service := strings.ToLower(strings.TrimSuffix(prefix, "_"))
+	return cmp.Or(tags.Get(service+"."+key), tags.Get(key))
 }
 
 // Copy returns a copy of vars, or of the process's environment when vars is nil.
@@ -101,7 +97,7 @@ func AboveZero[T any](prefix string, c T) (out []error) {
 		}
 		if math.IsNaN(n) || math.IsInf(n, 0) {
 			out = append(out, fmt.Errorf("%s: is %v, must be a number", nameOf(prefix, f), value))
-		} else if zero := f.Tag.Get("zero") == "allowed"; zero && n < 0 {
+		} else if zero := tagOf(prefix, f.Tag, "zero") == "allowed"; zero && n < 0 {
 			out = append(out, fmt.Errorf("%s: is %v, must not be negative", nameOf(prefix, f), value))
 		} else if !zero && n <= 0 {
 			out = append(out, fmt.Errorf("%s: is %v, must be above zero", nameOf(prefix, f), value))
@@ -126,9 +122,11 @@ func Unknown[T any](prefix string, vars map[string]string) []string {
 	return out
 }
 
-// fields are the exported ones of a struct, with those of the structs that it embeds.
+// fields are the variables of a struct, with those of the structs that it embeds.
 func fields(t reflect.Type) []reflect.StructField {
-	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.Anonymous || !f.IsExported() })
+	return slices.DeleteFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
+		return f.Tag.Get("env") == "" || f.Tag.Get("env") == "-"
+	})
 }
 
 func variable[T any](prefix, field string) string {
@@ -139,10 +137,7 @@ func variable[T any](prefix, field string) string {
 	return nameOf(prefix, f)
 }
 
-func nameOf(prefix string, f reflect.StructField) string {
-	name, _, _ := strings.Cut(f.Tag.Get("env"), ",")
-	return prefix + name
-}
+func nameOf(prefix string, f reflect.StructField) string { return prefix + f.Tag.Get("env") }
 
 // Var is one variable with its value in force, secrets masked.
 type Var struct {
@@ -155,8 +150,8 @@ func Vars[T any](prefix string, c T) []Var {
 	var out []Var
 	for _, f := range fields(v.Type()) {
 		out = append(out, Var{
-			Name: nameOf(prefix, f), Default: f.Tag.Get("envDefault"),
-			Value: mask(text(v.FieldByIndex(f.Index).Interface()), f.Tag.Get("secret")), Doc: f.Tag.Get("doc"),
+			Name: nameOf(prefix, f), Default: tagOf(prefix, f.Tag, "envDefault"),
+			Value: mask(text(v.FieldByIndex(f.Index).Interface()), f.Tag.Get("secret")), Doc: tagOf(prefix, f.Tag, "doc"),
 		})
 	}
 	return out

@@ -12,7 +12,7 @@ import (
 )
 
 type sample struct {
-	URL      string          `env:"URL,required,notEmpty" secret:"url" doc:"a database"`
+	URL      string          `env:"URL" required:"true" secret:"url" doc:"a database"`
 	Nodes    []string        `env:"NODES" secret:"url" doc:"nodes"`
 	Password string          `env:"PASSWORD" secret:"all" doc:"a password"`
 	Delays   []time.Duration `env:"DELAYS" envDefault:"10s,1m" doc:"delays"`
@@ -30,7 +30,21 @@ func TestEachProblemNamesItsVariable(t *testing.T) {
 	require.Equal(t, []time.Duration{5 * time.Second}, c.Delays, "the others are read")
 
 	_, problems = Read[sample]("X_", map[string]string{"X_URL": ""})
-	require.ErrorContains(t, errors.Join(problems...), "X_URL: must not be empty")
+	require.ErrorContains(t, errors.Join(problems...), "X_URL: must be set")
+}
+
+func TestATagOfOneServiceLeavesTheOthersAlone(t *testing.T) {
+	t.Parallel()
+	type shared struct {
+		Lease time.Duration `env:"LEASE" x.envDefault:"45s" y.envDefault:"1m" doc:"a time" y.doc:"another time"`
+		Nodes string        `env:"NODES" x.required:"true"`
+	}
+	x, problems := Read[shared]("X_", map[string]string{"X_LEASE": ""})
+	require.EqualError(t, errors.Join(problems...), "X_NODES: must be set")
+	require.Equal(t, Var{Name: "X_LEASE", Default: "45s", Value: "45s", Doc: "a time"}, Vars("X_", x)[0])
+	y, problems := Read[shared]("Y_", map[string]string{})
+	require.Empty(t, problems)
+	require.Equal(t, Var{Name: "Y_LEASE", Default: "1m", Value: "1m0s", Doc: "another time"}, Vars("Y_", y)[0])
 }
 
 func TestTheProcessIsReadWithoutVariables(t *testing.T) {

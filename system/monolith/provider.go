@@ -23,7 +23,7 @@ func (c Config) connectionNames() []string {
 
 // CheckLogins logs in at both providers, if there is a backup, and prints the results. Only a rejection is an error.
 func CheckLogins(ctx context.Context, out io.Writer, cfg Config) error {
-	return cfg.shared().CheckLogins(ctx, out)
+	return cfg.CheckLogins(ctx, out)
 }
 
 // webhooks listens for bounces and complaints, if an address is set. run serves them.

@@ -16,6 +16,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/metrics"
@@ -34,7 +35,10 @@ func TestResendsAcceptanceSettlesOnlyAnUnresolvedAttempt(t *testing.T) {
 	secret := []byte("a secret of the provider")
 	s := &service{
 		marketingPool: pool, marketingStore: store, metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
-		cfg: config.Config{StatementTimeout: time.Hour, ResendWebhookSecret: "whsec_" + base64.StdEncoding.EncodeToString(secret)},
+		cfg: config.Config{
+			Settings:            wiring.Settings{StatementTimeout: time.Hour},
+			ResendWebhookSecret: "whsec_" + base64.StdEncoding.EncodeToString(secret),
+		},
 	}
 	handler, err := s.resendWebhooks()
 	require.NoError(t, err)

@@ -405,7 +405,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.database = database
 	s.links, links.DB = links, pool
 	// Most reports are about campaigns, so none of them gets a connection of the tickets.
-	s.bounces = &bounce.Service{Settings: cfg.Settings, DB: marketing, Store: s.marketingStore, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout, Retention: cfg.Retention}
+	s.bounces = &bounce.Service{Settings: cfg.Bounces(), DB: marketing, Store: s.marketingStore, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout, Retention: cfg.Retention}
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
 	s.metrics.StartWebhooks(s.laneNames(), append(webhook.Results(), bounce.Unreadable), webhook.Events())
@@ -454,12 +454,10 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	return s, nil
 }
 
-func sharedSettings(cfg config.Config) wiring.Settings { return wiring.SettingsOf(wiring.Notifyd, cfg) }
-
 // shared is the service as the parts that monolithd also has see it.
 func (s *service) shared() wiring.Process {
 	return wiring.Process{
-		Settings: sharedSettings(s.cfg), Delivery: s.cfg.Delivery(), Pool: s.pool, Store: s.store, Messages: s.messages,
+		Settings: s.cfg.Settings, Delivery: s.cfg.Delivery(), Pool: s.pool, Store: s.store, Messages: s.messages,
 		Budget: s.budget, Alerts: s.alerts, Metrics: s.metrics, Log: s.log,
 	}
 }

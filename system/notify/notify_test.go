@@ -8,6 +8,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/notify/config"
 )
 
@@ -24,7 +25,10 @@ func TestAttemptsEndBeforeTheKeyIsForgotten(t *testing.T) {
 		{"smtp", delivery.Idempotent, true},
 		{"smtp", delivery.AtLeastOnce, false},
 	} {
-		s := &service{cfg: config.Config{Transport: c.transport, TicketPolicy: c.policy, KeyLifetime: time.Hour}}
+		s := &service{cfg: config.Config{
+			Settings:     wiring.Settings{Transport: c.transport, KeyLifetime: time.Hour},
+			TicketPolicy: c.policy,
+		}}
 		require.Equal(t, c.limited, s.shared().KeyLifetimeOf(contract.TicketConfirmation) > 0, "%s, %s", c.transport, c.policy)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/notify/bridge"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/dlq"
@@ -29,7 +30,7 @@ import (
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(ctx context.Context, url string) error {
-	return Migrate(ctx, config.Config{DatabaseURL: url, Pool: 4}, slog.New(slog.DiscardHandler))
+	return Migrate(ctx, config.Config{Settings: wiring.Settings{DatabaseURL: url, Pool: 4}}, slog.New(slog.DiscardHandler))
 }}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
@@ -55,7 +56,11 @@ func newOperated(t *testing.T) *service {
 	return &service{
 		pool: pool, bridgePool: pool, store: delivery.New(pool, delivery.Config{MaxAttempts: 4}), metrics: m, log: log, retry: retrier(log, m, limit),
 		messages: wakeup.Publisher{Broker: &broker{}, Backoff: retry.Default(), Log: log, Count: m},
-		cfg:      config.Config{ConfirmTimeout: limit, StatementTimeout: limit, StaleAfter: 24 * time.Hour, Retention: 8 * 24 * time.Hour},
+		cfg: config.Config{
+			Settings:       wiring.Settings{StatementTimeout: limit, Retention: 8 * 24 * time.Hour},
+			ConfirmTimeout: limit,
+			StaleAfter:     24 * time.Hour,
+		},
 	}
 }
 

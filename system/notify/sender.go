@@ -29,7 +29,7 @@ func connectionNames(cfg config.Config, lane string, connections int) []string {
 
 // newSender makes the sender of one lane of emails.
 func newSender(cfg config.Config, t contract.MailType, connections int) (mail.EmailSender, error) {
-	return sharedSettings(cfg).Sender(connectionNames(cfg, t.Lane(), connections))
+	return cfg.Sender(connectionNames(cfg, t.Lane(), connections))
 }
 
 // marketingLogin is the separate account for campaigns.
@@ -67,11 +67,11 @@ func (s *service) providersOf(t contract.MailType, connections int) ([]worker.Pr
 
 // CheckLogins logs in at each SMTP account, if there are several, and prints the results. Only a rejection is an error.
 func CheckLogins(ctx context.Context, out io.Writer, cfg config.Config) error {
-	return sharedSettings(cfg).CheckLogins(ctx, out, marketingLogin(cfg))
+	return cfg.CheckLogins(ctx, out, marketingLogin(cfg))
 }
 
 func newRenderer(cfg config.Config, links mail.LinkSigner, log *slog.Logger) (*mail.Renderer, error) {
-	templates, err := sharedSettings(cfg).LoadTemplates()
+	templates, err := cfg.LoadTemplates()
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func newRenderer(cfg config.Config, links mail.LinkSigner, log *slog.Logger) (*m
 // Check returns what [Run] would refuse in a configuration that [config.Load] accepted: the
 // templates, and the settings of the transport. It opens no connection.
 func Check(cfg config.Config) error {
-	err := sharedSettings(cfg).CheckSending()
+	err := cfg.CheckSending()
 	if err == nil {
 		_, err = newRenderer(cfg, nil, nil)
 	}

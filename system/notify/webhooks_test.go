@@ -18,6 +18,7 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/internal/bounce"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/metrics"
@@ -39,7 +40,7 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 		marketingPool: pool, marketingStore: delivery.New(pool, delivery.Config{}), metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
 		bounces: &bounce.Service{Log: slog.New(slog.DiscardHandler)},
 		cfg: config.Config{
-			WebhookAddr: "127.0.0.1:0", StatementTimeout: time.Hour,
+			Settings:            wiring.Settings{WebhookAddr: "127.0.0.1:0", StatementTimeout: time.Hour},
 			ResendWebhookSecret: "whsec_" + base64.StdEncoding.EncodeToString(secret),
 		},
 	}

@@ -21,7 +21,7 @@ const prefix = "BOOKINGD_"
 // config of one bookingd process, from the environment alone. Durations are
 // written as Go writes them: 200ms, 10s, 1m.
 type config struct {
-	DatabaseURL      string        `env:"DATABASE_URL,required,notEmpty" secret:"url" doc:"Postgres with the bookings and the outbox; through a transaction pooler only with RELAY_DATABASE_URL"`
+	DatabaseURL      string        `env:"DATABASE_URL" required:"true" secret:"url" doc:"Postgres with the bookings and the outbox; through a transaction pooler only with RELAY_DATABASE_URL"`
 	Pool             int32         `env:"POOL" envDefault:"16" doc:"maximum database connections, without the relay's"`
 	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"5s" doc:"time limit of one database statement"`
 	RequestTimeout   time.Duration `env:"REQUEST_TIMEOUT" envDefault:"10s" doc:"time limit of one request, even if the client disconnects"`
@@ -71,7 +71,7 @@ func load(vars map[string]string) (config, error) {
 // loadDatabaseURL is all that migrating needs.
 func loadDatabaseURL(vars map[string]string) (string, error) {
 	c, problems := envconfig.Read[struct {
-		URL string `env:"DATABASE_URL,required,notEmpty"`
+		URL string `env:"DATABASE_URL" required:"true"`
 	}](prefix, vars)
 	if len(problems) > 0 {
 		return "", wrong(problems)

@@ -12,6 +12,7 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/internal/unsubscribe"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/mail"
 	"mailproof/system/notify"
 	"mailproof/system/notify/campaign"
@@ -107,7 +108,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 		cfg := campaign.Config{Templates: templates, Warning: unsubscribe.Guessed(os.Getenv(config.Prefix + "UNSUBSCRIBE_URL"))}
 		// Only the counts of the known and the suppressed addresses need a server.
 		if url := os.Getenv(config.Prefix + "DATABASE_URL"); url != "" {
-			pool, err := notify.Pool(signalled, config.Config{DatabaseURL: url, Instance: "dry-run", Pool: 1})
+			pool, err := notify.Pool(signalled, config.Config{Settings: wiring.Settings{DatabaseURL: url, Instance: "dry-run", Pool: 1}})
 			if err != nil {
 				return err
 			}

@@ -29,6 +29,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
 )
@@ -36,7 +37,7 @@ import (
 // The tests run the binary as a process against a real Postgres, RabbitMQ and
 // Kafka, which the first test starts, and the fake mail server.
 var servers = teststack.Shared{Spec: infra.Spec{RabbitNodes: 1}, Migrate: func(ctx context.Context, url string) error {
-	return notify.Migrate(ctx, config.Config{DatabaseURL: url, Pool: 4}, slog.New(slog.DiscardHandler))
+	return notify.Migrate(ctx, config.Config{Settings: wiring.Settings{DatabaseURL: url, Pool: 4}}, slog.New(slog.DiscardHandler))
 }}
 
 func TestMain(m *testing.M) {

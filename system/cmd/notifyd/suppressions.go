@@ -20,6 +20,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/internal/address"
 	"mailproof/system/internal/suppressions"
+	"mailproof/system/internal/wiring"
 	"mailproof/system/notify"
 	"mailproof/system/notify/campaign"
 	"mailproof/system/notify/config"
@@ -231,7 +232,7 @@ func countSuppressed(ctx context.Context, keys []string) (int, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	pool, err := notify.Pool(ctx, config.Config{DatabaseURL: url, Instance: "dry-run", Pool: 1})
+	pool, err := notify.Pool(ctx, config.Config{Settings: wiring.Settings{DatabaseURL: url, Instance: "dry-run", Pool: 1}})
 	if err != nil {
 		return 0, err
 	}

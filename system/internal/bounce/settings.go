@@ -45,7 +45,7 @@ func (s Settings) CheckBounces() (out []error) {
 }
 
 // HasProviderWebhook reports that the settings open the route of an email provider.
-func HasProviderWebhook(s Settings) bool {
+func (s Settings) HasProviderWebhook() bool {
 	return cmp.Or(s.SESWebhookPassword, s.SendGridWebhookKey, s.PostmarkWebhookPassword, s.MailgunWebhookKey) != ""
 }
 

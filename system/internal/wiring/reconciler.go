@@ -143,7 +143,7 @@ func (p Process) ListUnknown(ctx context.Context, limit int) ([]delivery.Row, er
 
 // Trace shows what happened to the email of a dedupe key, or to those of a booking.
 func (p Process) Trace(ctx context.Context, asked string) (trace.Report, error) {
-	t := trace.Tracer{Store: p.Store, Audit: dlq.Audit{DB: p.Pool}, Reports: webhook.Reports{DB: p.Pool}, Monolith: p.program == Monolithd}
+	t := trace.Tracer{Store: p.Store, Audit: dlq.Audit{DB: p.Pool}, Reports: webhook.Reports{DB: p.Pool}, Monolith: p.Program == Monolithd}
 	if p.ProviderLogURL != "" { // Resend's list takes too long
 		log, done, err := p.providerLog()
 		if err != nil {

@@ -124,7 +124,7 @@ func (p Process) Relays(further ...failover.Login) suppressions.Relays {
 	for _, login := range p.logins(further) {
 		addrs[login.Name] = login.Addr
 	}
-	return suppressions.Relays{DB: p.Pool, Program: p.program, Addrs: addrs, Raise: p.Alerts.Raise}
+	return suppressions.Relays{DB: p.Pool, Program: p.Program, Addrs: addrs, Raise: p.Alerts.Raise}
 }
 
 // KeyLifetimeOf bounds repetitions where the mail server deduplicates (OB-09), and is 0 elsewhere. Resend

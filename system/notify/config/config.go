@@ -7,7 +7,7 @@
 // combinations that would break a promise of the system (a lease that a send
 // outlives, a staleness bound beyond the retention of dedupe rows).
 //
-// Package wiring checks the variables that monolithd also has.
+// Package wiring declares and checks the variables that monolithd also has.
 package config
 
 import (
@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/url"
 	"regexp"
@@ -26,7 +25,6 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/envconfig"
-	"mailproof/system/internal/bounce"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/smscap"
 	"mailproof/system/internal/wiring"
@@ -40,57 +38,26 @@ const Prefix = "NOTIFYD_"
 // Config of one notifyd process. Durations are written as Go writes them: 200ms,
 // 10s, 1m.
 type Config struct {
-	DatabaseURL string `env:"DATABASE_URL,required,notEmpty" secret:"url" doc:"Postgres with the notifications table, not through a transaction pooler"`
-	Pool        int32  `env:"POOL" envDefault:"16" doc:"database connections at most, without those of marketing and of the bridge"`
+	wiring.Settings
+
 	// MarketingPool bounds what a campaign can take of the database at once.
 	MarketingPool int32 `env:"MARKETING_POOL" envDefault:"6" doc:"database connections of the marketing lane, the intake of campaigns and the reports about emails, which have no others"`
-	// StatementTimeout bounds every statement, on both sides of the wire.
-	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"10s" doc:"limit of one database statement; a database that responds later counts as unavailable"`
 
-	AMQPURLs       []string      `env:"AMQP_URLS,required,notEmpty" secret:"url" doc:"RabbitMQ nodes, separated by commas"`
 	ConfirmTimeout time.Duration `env:"CONFIRM_TIMEOUT" envDefault:"30s" doc:"longest wait for one publisher confirm; set it well above the p99 of notifyd_confirm_seconds, because a message without a confirm is published again"`
 	DeliveryLimit  int           `env:"DELIVERY_LIMIT" envDefault:"200" doc:"x-delivery-limit of the main queues: after so many deliveries that failed, RabbitMQ moves a message to the dead-letter queue; retries of emails are not counted here"`
 
-	KafkaBrokers        []string      `env:"KAFKA_BROKERS,required,notEmpty" doc:"seed brokers, separated by commas"`
+	KafkaBrokers        []string      `env:"KAFKA_BROKERS" required:"true" doc:"seed brokers, separated by commas"`
 	KafkaTopic          string        `env:"KAFKA_TOPIC" envDefault:"booking.events" doc:"topic of the booking service's events"`
 	KafkaGroup          string        `env:"KAFKA_GROUP" envDefault:"notify" doc:"consumer group of the bridge"`
 	KafkaSessionTimeout time.Duration `env:"KAFKA_SESSION_TIMEOUT" envDefault:"45s" doc:"a member that is silent for longer loses its partitions"`
 	kafka.Login
 
-	Instance string `env:"INSTANCE" envDefault:"1" doc:"name of this process: static member of the Kafka group, EHLO name, logs; unique per process and the same after a restart"`
-
-	Transport           string `env:"TRANSPORT" envDefault:"smtp" doc:"smtp, or resend for Resend's HTTP API; emails stored for one are not sent over the other: drain before changing it"`
-	ResendURL           string `env:"RESEND_URL" envDefault:"https://api.resend.com" doc:"the API, without /emails"`
-	ResendAPIKey        string `env:"RESEND_API_KEY" secret:"all" doc:"key of the API, must be set when the transport is resend"`
-	ResendList          string `env:"RESEND_LIST" envDefault:"on" doc:"with transport resend: on looks UNKNOWN emails up in the provider's list of emails; the key must be one that may read; off for one that may send only"`
 	ResendWebhookSecret string `env:"RESEND_WEBHOOK_SECRET" secret:"all" doc:"signing key whsec_… of the webhook that Resend sends to /webhooks/resend at WEBHOOK_ADDR; NEW,OLD accepts both; empty: webhooks are not accepted"`
-	// KeyLifetime and a lease end before the mail server forgets the key (OB-09).
-	KeyLifetime time.Duration `env:"KEY_LIFETIME" envDefault:"23h" doc:"with policy idempotent, and always over Resend: an email whose outcome is unknown is not sent again later than this after its first claim; the mail server must remember keys for longer than this plus a lease (Resend: 24h)"`
 
-	SMTPAddr     string `env:"SMTP_ADDR" doc:"host:port of the mail server; must be set when the transport is smtp"`
-	SMTPUser     string `env:"SMTP_USER" doc:"user for AUTH; empty means none"`
-	SMTPPassword string `env:"SMTP_PASSWORD" secret:"all" doc:"password for AUTH"`
-	SMTPTLS      string `env:"SMTP_TLS" envDefault:"off" doc:"off; starttls, which refuses a server that does not offer it; or implicit, for port 465"`
-	smtp.SMTPSettings
-	MailFrom  string `env:"MAIL_FROM" envDefault:"tickets@example.test" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
-	Templates string `env:"TEMPLATES" doc:"folder of your own templates, read at the start; a file with the name of a built-in one replaces it; empty: the built-in ones"`
-
-	bounce.Settings
 	smtp.TwilioSettings
 
-	ProviderRate         float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" doc:"requests per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`
-	ProviderDailyQuota   int     `env:"PROVIDER_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"emails that the provider allows the account in 24 hours; marketing waits when only the reserve is left; 0: none"`
-	ProviderDailyReserve int     `env:"PROVIDER_DAILY_RESERVE" envDefault:"0" zero:"allowed" doc:"the part of the daily quota that is kept for tickets; 0 means a fifth"`
-
-	BackupSMTPAddr     string  `env:"BACKUP_SMTP_ADDR" doc:"host:port of a second provider, which sends all emails but marketing while the first fails; empty: none"`
-	BackupSMTPUser     string  `env:"BACKUP_SMTP_USER" doc:"as SMTP_USER, for that server"`
-	BackupSMTPPassword string  `env:"BACKUP_SMTP_PASSWORD" secret:"all" doc:"as SMTP_PASSWORD"`
-	BackupSMTPTLS      string  `env:"BACKUP_SMTP_TLS" envDefault:"off" doc:"as SMTP_TLS"`
-	BackupSMTPRate     float64 `env:"BACKUP_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
-
-	BackupProbeRecipient string `env:"BACKUP_PROBE_RECIPIENT" doc:"address that the backup's probe names at RCPT, and that gets no email; one outside your domains shows whether the backup relays; empty: the sender's address"`
-
-	BackupAfter time.Duration `env:"BACKUP_AFTER" envDefault:"5m" doc:"how long an email waits for its turn at a primary that goes on accepting, before it may use the backup; at least 5s; an urgent email always waits 5s"`
+	ProviderDailyQuota   int `env:"PROVIDER_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"emails that the provider allows the account in 24 hours; marketing waits when only the reserve is left; 0: none"`
+	ProviderDailyReserve int `env:"PROVIDER_DAILY_RESERVE" envDefault:"0" zero:"allowed" doc:"the part of the daily quota that is kept for tickets; 0 means a fifth"`
 
 	MarketingSMTPAddr       string  `env:"MARKETING_SMTP_ADDR" doc:"host:port of a separate account for campaigns; empty: they use SMTP_ADDR"`
 	MarketingSMTPUser       string  `env:"MARKETING_SMTP_USER" doc:"as SMTP_USER, for that server"`
@@ -102,9 +69,6 @@ type Config struct {
 	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
 	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the unsubscribe links, at least 32 characters; to change it, set OLD,NEW on every instance, and then NEW,OLD; empty: it is made once and kept in the database"`
 	UnsubscribeUnsigned string `env:"UNSUBSCRIBE_UNSIGNED" envDefault:"known" doc:"links without a signature, as earlier releases sent them: known (of campaigns that had rows at the upgrade), all or none"`
-
-	RetryDelays []time.Duration `env:"RETRY_DELAYS" envDefault:"10s,1m,5m" doc:"wait after the first, second, … failed attempt; each delay has its own retry queue; after an unknown outcome, at-least-once waits at least the second one for a log reader or a provider's webhook"`
-	MaxAttempts int             `env:"MAX_ATTEMPTS" envDefault:"0" doc:"attempts before an email is DEAD; 0 means one more than there are delays"`
 
 	TicketConsumers    int `env:"TICKET_CONSUMERS" envDefault:"8" doc:"tickets sent in parallel; if it is set, the lane grows only with TICKET_MAX_CONSUMERS"`
 	TicketMaxConsumers int `env:"TICKET_MAX_CONSUMERS" envDefault:"0" zero:"allowed" doc:"tickets sent in parallel in a burst, but more than 32 only while the mail server is the bottleneck; 0 means 128, or TICKET_CONSUMERS if that is set"`
@@ -127,12 +91,6 @@ type Config struct {
 	SMSDailyCap             int      `env:"SMS_DAILY_CAP" envDefault:"0" zero:"allowed" doc:"SMS in any 24 hours, for all processes together; further ones are DEAD at once, with the alert sms-cap; 0: no cap"`
 	SMSDailyCapPerRecipient int      `env:"SMS_DAILY_CAP_PER_RECIPIENT" envDefault:"0" zero:"allowed" doc:"SMS to one number in any 24 hours; further ones are DEAD at once; 0: no cap"`
 
-	AttachmentMemory int `env:"ATTACHMENT_MEMORY" envDefault:"128" doc:"MiB for the emails with large attachments that are being sent; further ones wait, and a quarter is kept for urgent ones"`
-
-	SendDeadline time.Duration `env:"SEND_DEADLINE" envDefault:"30s" doc:"hard limit of one attempt up to the final dot; connecting has a separate limit of the same length"`
-	DotTimeout   time.Duration `env:"DOT_TIMEOUT" envDefault:"10m" doc:"longest wait for the reply to the final dot (RFC 5321, 4.5.3.2.6); the lease is extended meanwhile; afterwards the outcome is unknown"`
-	SlowSends    int           `env:"SLOW_SENDS" envDefault:"32" doc:"attempts of each lane that may wait for a slow mail server while their workers handle other emails; domains that are slow may use half of them; each has an SMTP connection of its own; a lane has at most as many as its prefetch leaves free, and at least 1"`
-	Lease        time.Duration `env:"LEASE" envDefault:"45s" doc:"how long a claim holds a row"`
 	LeaseMargin  time.Duration `env:"LEASE_MARGIN" envDefault:"5s" zero:"allowed" doc:"send deadline + margin must be below the lease: room for claim, rendering and recording the outcome"`
 	DrainTimeout time.Duration `env:"DRAIN_TIMEOUT" envDefault:"0s" doc:"after SIGTERM, time for emails that are being sent; 0 means the send deadline + 5s"`
 
@@ -147,22 +105,9 @@ type Config struct {
 	MailEventsTopic    string `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"Kafka topic for the status of each booking's email; off: no events are published"`
 	RequestEventsTopic string `env:"REQUEST_EVENTS_TOPIC" doc:"Kafka topic for the outcome of each request without a booking, such as notification.events; empty or off: none are published"`
 
-	Reconciler         string        `env:"RECONCILER" envDefault:"on" doc:"on or off: whether UNKNOWN emails are looked up"`
-	ReconcilerInterval time.Duration `env:"RECONCILER_INTERVAL" envDefault:"1m" doc:"time between two rounds, and before the first new attempt of an UNKNOWN email under the same key"`
-	ProviderLogURL     string        `env:"PROVIDER_LOG_URL" secret:"url" doc:"the provider's delivery log as JSON lines, asked with ?key=…; empty: only Resend's and Twilio's lists can prove that a message was not sent"`
-	ServerSession      time.Duration `env:"SERVER_SESSION" envDefault:"10m" doc:"the mail server's own limit of a session: how long a session that its client left may still bring a copy"`
-	ProviderProcessing time.Duration `env:"PROVIDER_PROCESSING" envDefault:"5m" doc:"how long after the end of a session its line may be missing in the delivery log"`
+	Reconciler string `env:"RECONCILER" envDefault:"on" doc:"on or off: whether UNKNOWN emails are looked up"`
 
 	StaleAfter time.Duration `env:"STALE_AFTER" envDefault:"24h" doc:"an older event that asks for an email leaves an EXPIRED row and an alert; cancellations are never stale"`
-	Retention  time.Duration `env:"RETENTION" envDefault:"192h" doc:"how long dedupe rows and tombstones are kept, and the content of what was discarded; above the retention of the topic"`
-
-	HTTPAddr     string     `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"health, metrics, /notifications, campaigns and the admin API"`
-	HTTPToken    string     `env:"HTTP_TOKEN" secret:"all" doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may"`
-	SendTokens   string     `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
-	SupportToken string     `env:"SUPPORT_TOKEN" secret:"all" doc:"token that can only read the page /support/; needs HTTP_TOKEN"`
-	WebhookAddr  string     `env:"WEBHOOK_ADDR" envDefault:"127.0.0.1:0" doc:"the only address that the internet must reach: unsubscribe links, bounce emails, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too"`
-	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
-	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
 
 	earlier earlier
 }
@@ -174,6 +119,7 @@ func Load() (Config, error) { return load(nil) }
 func load(vars map[string]string) (Config, error) {
 	vars, old, conflicts := translate(vars)
 	c, problems := envconfig.Read[Config](Prefix, vars)
+	c.Program = wiring.Notifyd
 	c.earlier = old
 	if len(problems) == 0 {
 		c = c.withDefaults()
@@ -181,7 +127,7 @@ func load(vars map[string]string) (Config, error) {
 		c.UrgentMaxConsumers = cmp.Or(c.UrgentMaxConsumers, defaultMaxConsumers(c.UrgentConsumers, vars[Prefix+"URGENT_CONSUMERS"] != ""))
 		problems = c.problems()
 	}
-	problems = slices.Concat(problems, conflicts, c.shared().Missing())
+	problems = slices.Concat(problems, conflicts, c.Missing())
 	if len(problems) > 0 {
 		return c, fmt.Errorf("configuration (\"notifyd config\" explains every variable): %w", errors.Join(problems...))
 	}
@@ -201,7 +147,7 @@ func (c Config) withDefaults() Config {
 		c.MaxAttempts = len(c.RetryDelays) + 1
 	}
 	if c.TicketPolicy == "" {
-		c.TicketPolicy = c.shared().DefaultPolicy()
+		c.TicketPolicy = c.DefaultPolicy()
 	}
 	if c.MarketingParallel == 0 {
 		const workers = 32
@@ -224,10 +170,8 @@ func (c Config) problems() []error {
 	c.checkLanes(bad)
 	c.checkRetry(bad)
 	c.checkPromises(bad)
-	return append(out, c.shared().Problems(c.emailPolicies())...)
+	return append(out, c.Problems(c.emailPolicies())...)
 }
-
-func (c Config) shared() wiring.Settings { return wiring.SettingsOf(wiring.Notifyd, c) }
 
 func (c Config) emailPolicies() map[string]delivery.Policy {
 	return map[string]delivery.Policy{"TICKET_POLICY": c.TicketPolicy, "MARKETING_POLICY": c.MarketingPolicy}
@@ -369,7 +313,7 @@ func (c Config) Delivery() delivery.Config {
 			contract.UrgentTextMessage:  c.SMSPolicy,
 		},
 		Events: c.mailEvents(), RequestEvents: c.requestEvents(), MarketingProvider: marketing,
-		ProviderWebhook: bounce.HasProviderWebhook(c.Settings), // over Resend, no policy is at-least-once
+		ProviderWebhook: c.HasProviderWebhook(), // over Resend, no policy is at-least-once
 	}
 }
 
