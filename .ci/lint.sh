@@ -38,6 +38,9 @@ imports() {
     $2 == "mailproof/internal/testwait" { if ($1 != "mailproof/harness/infra/infratest") print $1 " must not import " $2 ", except in its tests"; next }
     $1 == "mailproof/internal/testwait" { print $1 " must not import " $2 ": the tests of every folder import it" }
     $1 ~ /^mailproof\/(system\/duration|internal\/(spelling|jsonc))$/ { print $1 " must not import " $2 ": other folders import it" }
+    # Plumbing makes no decision, so the harness, the fakes and the system may share it.
+    $1 ~ /^mailproof\/internal\/(textfile|percentile|sleep|plural)$/ { print $1 " must not import " $2 ": every folder imports it" }
+    $2 ~ /^mailproof\/internal\/(textfile|percentile|sleep|plural)$/ { next }
     $2 == "mailproof/internal/jsonc" && $1 !~ /^mailproof\/system/ { next }
     $2 == "mailproof/system/duration" || $2 == "mailproof/internal/spelling" && $1 !~ /^mailproof\/(system|fakes)/ { next }
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }

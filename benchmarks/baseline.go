@@ -15,7 +15,7 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
-	"mailproof/loadgen"
+	"mailproof/internal/sleep"
 )
 
 var (
@@ -113,7 +113,7 @@ func (r *runner) measureBaseline(ctx context.Context, tickets schedule, into Hop
 	repeat := map[string]Samples{}
 	start := evidence.Now()
 	for _, t := range tickets {
-		if !loadgen.Wait(ctx, time.Duration(start+int64(t.At)-evidence.Now())) {
+		if !sleep.For(ctx, time.Duration(start+int64(t.At)-evidence.Now())) {
 			return context.Cause(ctx)
 		}
 		if err := b.round(ctx, repeat); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 	"mailproof/loadgen"
 )
 
@@ -185,7 +186,7 @@ func (r *runner) warmBurst(ctx context.Context, s ticketSender, warm schedule, r
 	if _, err := runBurst(ctx, s, warm); err != nil {
 		return burstRun{}, fmt.Errorf("warm-up: %w", err)
 	}
-	if !loadgen.Wait(ctx, rest) {
+	if !sleep.For(ctx, rest) {
 		return burstRun{}, context.Cause(ctx)
 	}
 	cpu := r.measureCPU(s.programs)
@@ -227,7 +228,7 @@ func runBurst(ctx context.Context, s ticketSender, tickets schedule) (burstRun, 
 		defer cancel()
 		// An overloaded bookingd responds with 503 and expects a retry.
 		for err := s.confirm(ctx, t); err != nil; err = s.confirm(ctx, t) {
-			if !loadgen.Wait(ctx, pollEvery) {
+			if !sleep.For(ctx, pollEvery) {
 				fail(err)
 				return
 			}

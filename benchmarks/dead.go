@@ -8,7 +8,7 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
-	"mailproof/loadgen"
+	"mailproof/internal/sleep"
 )
 
 // deadSection sends tickets to a mail server that rejects every recipient with a temporary error.
@@ -36,7 +36,7 @@ func (r *runner) deadSection(ctx context.Context) (err error) {
 
 	r.say("dead: CPU time of the idle system")
 	usage := r.measureUsage(s)
-	if !loadgen.Wait(ctx, 4*time.Second) {
+	if !sleep.For(ctx, 4*time.Second) {
 		return context.Cause(ctx)
 	}
 	out.IdleCPU = usage()

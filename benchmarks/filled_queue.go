@@ -8,7 +8,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"mailproof/loadgen"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -76,13 +76,13 @@ func (r *runner) sampleBacklog(ctx context.Context, l lane, env map[string]strin
 	if err := q.publishAll(ctx, messages[probeMessages:]); err != nil {
 		return sample, err
 	}
-	if !loadgen.Wait(ctx, queueWarmUp) {
+	if !sleep.For(ctx, queueWarmUp) {
 		return sample, context.Cause(ctx)
 	}
 
 	began := time.Now()
 	before := s.stored()
-	if !loadgen.Wait(ctx, r.size.queueSample) {
+	if !sleep.For(ctx, r.size.queueSample) {
 		return sample, context.Cause(ctx)
 	}
 	sample.Seconds = time.Since(began).Seconds()

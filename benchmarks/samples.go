@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"mailproof/internal/percentile"
 )
 
 // never is the latency of an email that did not arrive.
@@ -35,8 +37,7 @@ func inMillis(micros int64) float64 {
 func (s Samples) quantile(p float64) int64 {
 	ascending := slices.Clone(s)
 	slices.SortFunc(ascending, func(a, b int64) int { return cmp.Compare(inMillis(a), inMillis(b)) })
-	rank := max(int(math.Ceil(p*float64(len(s)))), 1)
-	return ascending[rank-1]
+	return percentile.Of(ascending, p)
 }
 
 // percentiles replace the samples of a repeat that has thousands, and is never pooled with another.

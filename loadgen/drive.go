@@ -123,10 +123,7 @@ func (t Tally) Shortfall() string {
 	}
 }
 
-// Wait waits for d and reports whether ctx is still alive.
-func Wait(ctx context.Context, d time.Duration) bool { return waitUnless(ctx, nil, d) }
-
-// waitUnless is Wait that end cuts short.
+// waitUnless waits for d, and reports false if ctx or end cuts that short.
 func waitUnless(ctx context.Context, end <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-end: // also where nothing has to be waited for

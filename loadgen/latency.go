@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"mailproof/internal/percentile"
 )
 
 // Never is the latency of what was not delivered: longer than any other.
@@ -30,12 +32,11 @@ func (l *Latency) N() int { return len(l.all) }
 // not exceed (nearest rank): [Never] where too many did not arrive, 0 without
 // samples.
 func (l *Latency) Quantile(q float64) time.Duration {
-	n := l.N()
-	if n == 0 {
+	if l.N() == 0 {
 		return 0
 	}
 	slices.Sort(l.all)
-	return l.all[min(max(int(math.Ceil(q*float64(n))), 1), n)-1]
+	return percentile.Of(l.all, q)
 }
 
 type Summary struct {

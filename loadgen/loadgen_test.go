@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"mailproof/internal/sleep"
 	"mailproof/loadgen"
 )
 
@@ -95,7 +96,7 @@ func TestArrivalsKeepTheirScheduleWhateverTheSystemDoes(t *testing.T) {
 			mu.Lock()
 			late[op] = time.Duration(clock() - intended)
 			mu.Unlock()
-			loadgen.Wait(ctx, time.Minute) // the system hangs
+			sleep.For(ctx, time.Minute) // the system hangs
 		})
 		require.Equal(t, map[int]time.Duration{0: 0, 1: 0, 2: 0, 3: 0}, late)
 		require.Equal(t, loadgen.Tally{Planned: 4, Due: 4, Made: 4, InFlight: loadgen.DefaultInFlight}, d.Tally())
@@ -116,7 +117,7 @@ func TestLatencyIsFreeOfCoordinatedOmission(t *testing.T) {
 		var mu sync.Mutex
 		var lat loadgen.Latency
 		loadgen.Drive(t.Context(), d, clock(), plan, func(ctx context.Context, _ int, intended int64) {
-			loadgen.Wait(ctx, time.Duration(stalledUntil-clock())) // nothing is answered before
+			sleep.For(ctx, time.Duration(stalledUntil-clock())) // nothing is answered before
 			mu.Lock()
 			defer mu.Unlock()
 			require.NoError(t, lat.Record(time.Duration(clock()-intended)))
@@ -134,7 +135,7 @@ func TestArrivalsThatCouldNotBeMadeAreCounted(t *testing.T) {
 		var made atomic.Int64
 		loadgen.Drive(t.Context(), d, d.Clock(), at(0, 0, 0, time.Second, 3*time.Second), func(ctx context.Context, _ int, _ int64) {
 			made.Add(1)
-			loadgen.Wait(ctx, 2*time.Second)
+			sleep.For(ctx, 2*time.Second)
 		})
 		require.EqualValues(t, 3, made.Load())
 		require.Equal(t, loadgen.Tally{Planned: 5, Due: 5, Made: 3, Busy: 2, InFlight: 2}, d.Tally())
@@ -159,7 +160,7 @@ func TestLagOfTheGeneratorIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &loadgen.Driver{Clock: bubbleClock()}
 		start := d.Clock()
-		loadgen.Wait(t.Context(), 3*time.Second)
+		sleep.For(t.Context(), 3*time.Second)
 		loadgen.Drive(t.Context(), d, start, at(time.Second, 2*time.Second), func(context.Context, int, int64) {})
 		require.EqualValues(t, 2, d.Tally().Made)
 		require.Equal(t, 2*time.Second, d.Tally().WorstLag)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/plural"
 )
 
 // ApplicationFinding is one thing that is wrong, with all faults that showed it.
@@ -255,10 +256,8 @@ func (found ApplicationFinding) ShownBy() string {
 func (f ApplicationFault) Counts() string {
 	var words []string
 	add := func(n int, one, several string) {
-		if n == 1 {
-			words = append(words, "1 "+one)
-		} else if n > 1 {
-			words = append(words, fmt.Sprintf("%d %s", n, several))
+		if n > 0 {
+			words = append(words, plural.Irregular(n, one, several))
 		}
 	}
 	absent := fmt.Sprintf("of %d not arrived", f.Expected)

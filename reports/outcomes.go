@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/verify"
 	"mailproof/internal/kills"
+	"mailproof/internal/plural"
 )
 
 // column is one outcome of a confirmed email. The terminal, the page and the Markdown have the same.
@@ -230,10 +231,7 @@ func number(n int) string {
 }
 
 func quantity(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return number(n) + " " + many
+	return number(n) + " " + plural.Word(n, one, many)
 }
 
 // Line says what became of the variant's confirmed emails, marketing aside.

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -36,7 +37,7 @@ func (env *Env) urgentBehindBacklog(ctx context.Context, id, domain string) {
 	ask(urgentEmails, "urgent", "customers.test", true)
 	ctx, cancel := context.WithTimeout(ctx, whenBound)
 	defer cancel()
-	for pause(ctx, pollEvery) {
+	for sleep.For(ctx, pollEvery) {
 		seen := map[string]bool{}
 		for _, a := range env.Mail.Ledger() {
 			if strings.HasPrefix(a.Recipient, id+".urgent-") {

@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 	"mailproof/loadgen"
 )
 
@@ -62,7 +63,7 @@ func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.
 		if one.Outcome == evidence.OpOK || one.Refused() {
 			return nil
 		}
-		if !pause(ctx, pauseAfter(n)) {
+		if !sleep.For(ctx, pauseAfter(n)) {
 			return wait.Ended(ctx, fmt.Errorf("%s of %s was not acknowledged: %w", o.Name, o.Key, ctx.Err()))
 		}
 	}
@@ -127,7 +128,7 @@ func (c *clients) act(ctx context.Context, b Booking, intended int64) {
 	c.confirmed.Add(1)
 	generation := 1
 	for _, s := range b.Then {
-		if !pause(ctx, s.After.D()) || c.step(ctx, b, s.Do, generation) != nil {
+		if !sleep.For(ctx, s.After.D()) || c.step(ctx, b, s.Do, generation) != nil {
 			return
 		}
 		if s.Do == Reopen {
@@ -194,7 +195,7 @@ func (c *clients) onTopic(ctx context.Context, b Booking, do func(context.Contex
 			return nil
 		}
 		c.record(evidence.Record{T: c.clock(), Kind: evidence.KindNote, Note: &evidence.Note{Text: "topic: booking " + b.ID + ": " + err.Error()}})
-		if !pause(ctx, pauseAfter(n)) {
+		if !sleep.For(ctx, pauseAfter(n)) {
 			return ctx.Err()
 		}
 	}
@@ -252,9 +253,6 @@ func (c *clients) mistake(ctx context.Context, o evidence.Op) {
 	}
 	c.record(o.Record())
 }
-
-// pause waits for d and reports whether ctx is still alive.
-func pause(ctx context.Context, d time.Duration) bool { return loadgen.Wait(ctx, d) }
 
 func outcomeOf(err error) evidence.OpOutcome {
 	if err != nil {

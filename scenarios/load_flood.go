@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -99,7 +100,7 @@ func (f *flooding) Available() error { return f.available() }
 func (f *flooding) Inject(ctx context.Context) error {
 	f.begin(ctx, func(ctx context.Context) error {
 		f.readDepths(ctx)
-		pause(ctx, f.beside)
+		sleep.For(ctx, f.beside)
 		return nil
 	})
 	return nil
@@ -147,7 +148,7 @@ func (f *flooding) Remove(ctx context.Context) error {
 	err := f.Task.Remove(ctx)
 	defer f.doneReading()
 	for deadline := time.Now().Add(ticketsLeft); time.Now().Before(deadline); {
-		if n, err := f.env.pendingTickets(ctx); err == nil && n == 0 || !pause(ctx, pollEvery) {
+		if n, err := f.env.pendingTickets(ctx); err == nil && n == 0 || !sleep.For(ctx, pollEvery) {
 			break
 		}
 	}

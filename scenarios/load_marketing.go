@@ -11,6 +11,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/sleep"
 )
 
 // campaigner is a target that takes campaigns; the pipeline is one.
@@ -123,7 +124,7 @@ func (m *marketing) readDepths(ctx context.Context) {
 	m.reading.Go(func() {
 		gauge := m.target.Depths()
 		defer gauge.Close()
-		for pause(ctx, depthEvery) {
+		for sleep.For(ctx, depthEvery) {
 			depths, err := gauge.Read(ctx)
 			if err != nil {
 				continue
@@ -159,7 +160,7 @@ func (m *marketing) paced(ctx context.Context) iter.Seq[string] {
 					return
 				}
 			}
-			if !pause(ctx, m.pace/steps) {
+			if !sleep.For(ctx, m.pace/steps) {
 				return
 			}
 		}

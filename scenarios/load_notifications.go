@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/sleep"
 )
 
 // Notification is a message that another service asks for: see docs/system/send-notifications.md.
@@ -134,7 +135,7 @@ func (c *clients) notify(ctx context.Context, n Notification, booking string, in
 		steps = append(steps, Step{Do: Cancel})
 	}
 	for _, s := range steps {
-		if !pause(ctx, s.After.D()) || c.notifyStep(ctx, asked, s.Do, intended) != nil && s.Do != Mistake {
+		if !sleep.For(ctx, s.After.D()) || c.notifyStep(ctx, asked, s.Do, intended) != nil && s.Do != Mistake {
 			return
 		}
 		intended = 0
@@ -169,7 +170,7 @@ func (c *clients) notifyStep(ctx context.Context, n targets.Notification, do Dee
 func awaitKnown(ctx context.Context, target notifier, n targets.Notification) {
 	ctx, cancel := context.WithTimeout(ctx, whenBound)
 	defer cancel()
-	for o := (evidence.Op{Name: string(Ask)}); o.Outcome != evidence.OpOK && pause(ctx, retryPause); {
+	for o := (evidence.Op{Name: string(Ask)}); o.Outcome != evidence.OpOK && sleep.For(ctx, retryPause); {
 		target.Notify(ctx, &o, n)
 	}
 }

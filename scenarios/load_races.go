@@ -14,6 +14,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/sleep"
 )
 
 // races reports a customer who sends requests at the same moment, or sends a request that names its generation.
@@ -118,7 +119,7 @@ func (c *clients) race(ctx context.Context, b Booking, intended int64) {
 		for n < len(steps) && steps[n].Together {
 			n++
 		}
-		if !pause(ctx, steps[0].After.D()) || racer.round(ctx, steps[:n], intended) != nil {
+		if !sleep.For(ctx, steps[0].After.D()) || racer.round(ctx, steps[:n], intended) != nil {
 			return
 		}
 		if steps = steps[n:]; first {
@@ -142,7 +143,7 @@ func (r *racer) book(ctx context.Context) bool {
 		bounded, cancel := context.WithTimeout(ctx, r.timeout)
 		err := r.target.Book(bounded, r.booking.ID, r.booking.Recipient)
 		cancel()
-		if err == nil || !pause(ctx, pauseAfter(n)) {
+		if err == nil || !sleep.For(ctx, pauseAfter(n)) {
 			return err == nil
 		}
 	}
@@ -161,7 +162,7 @@ func (r *racer) round(ctx context.Context, steps []Step, intended int64) error {
 		o.Intended = intended
 		all.Go(func() error {
 			<-start
-			if i > 0 && !pause(ctx, s.After.D()) {
+			if i > 0 && !sleep.For(ctx, s.After.D()) {
 				return ctx.Err()
 			}
 			return r.operate(ctx, o, func(ctx context.Context, o *evidence.Op) {

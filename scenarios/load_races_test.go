@@ -14,6 +14,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/sleep"
 )
 
 // answeringTarget answers after a second. It refuses each confirmation, and reopens.
@@ -24,7 +25,7 @@ func (*answeringTarget) Book(context.Context, string, string) error { return nil
 func (*answeringTarget) Key(_ string, generation int) string { return fmt.Sprint("v", generation) }
 
 func (*answeringTarget) Request(ctx context.Context, o *evidence.Op, _ targets.Way) {
-	pause(ctx, time.Second)
+	sleep.For(ctx, time.Second)
 	o.Outcome, o.Saw = evidence.OpOK, &evidence.BookingState{Status: "CANCELLED", Generation: o.Generation}
 	switch Deed(o.Name) {
 	case Confirm:

@@ -10,6 +10,7 @@ import (
 	"mailproof/fakes/decode"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -71,7 +72,7 @@ func (env *Env) readersOfMarketing(ctx context.Context, id string) ([]reader, er
 	ctx, cancel := context.WithTimeout(ctx, whenBound)
 	defer cancel()
 	for {
-		if readers := env.readers(); len(readers) == linkReaders || !pause(ctx, pollEvery) {
+		if readers := env.readers(); len(readers) == linkReaders || !sleep.For(ctx, pollEvery) {
 			return readers, nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"mailproof/harness/infra/guardian"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 	"mailproof/scenarios/internal/maillog"
 )
 
@@ -116,7 +117,7 @@ func (l *rotatingLog) write(lines []byte) error {
 // feed writes the log to its file until ctx ends.
 func feed(ctx context.Context, log *maillog.Log, file *rotatingLog) error {
 	var err error
-	for err == nil && pause(ctx, feedEvery) {
+	for err == nil && sleep.For(ctx, feedEvery) {
 		err = file.write(log.Take(time.Now()))
 	}
 	return errors.Join(err, file.current.Close())

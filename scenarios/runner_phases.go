@@ -19,6 +19,7 @@ import (
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 	"mailproof/reports"
 )
 
@@ -282,7 +283,7 @@ func (x *variantRun) enter(phase string) {
 func (x *variantRun) baseline(ctx context.Context) error {
 	if x.scenario.MeasureCPU {
 		x.usage.begin(x.env.Target.Processes())
-		pause(ctx, idleStretch)
+		sleep.For(ctx, idleStretch)
 		x.usage.end()
 		x.findings.measure(idleCPU, cpuPercent(x.usage.last, mailService), "%", "of one core, no traffic")
 		x.usage.last = nil
@@ -337,7 +338,7 @@ func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 		<-injected
 		waiting, cancel := context.WithTimeout(driving, minimumTimeout)
 		defer cancel()
-		for x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed) && pause(waiting, pollEvery) {
+		for x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed) && sleep.For(waiting, pollEvery) {
 			continue
 		}
 	}()

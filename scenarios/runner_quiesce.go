@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"mailproof/internal/sleep"
 )
 
 type waitState string
@@ -74,7 +76,7 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 		case over && r.still >= x.stallAfter():
 			r.state = stalled
 			return r
-		case over || !pause(ctx, pollPause(len(all), time.Duration(now-asked))):
+		case over || !sleep.For(ctx, pollPause(len(all), time.Duration(now-asked))):
 			r.state = moving
 			return r
 		}

@@ -12,6 +12,7 @@ import (
 
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -103,7 +104,7 @@ func (x *variantRun) awaitResolved(ctx context.Context) error {
 	}
 	defer func() { _ = conn.Close(ctx) }()
 	deadline := time.Now().Add(reconcileTimeout)
-	for time.Now().Before(deadline) && x.env.reader.process.Running() && pause(ctx, time.Second) {
+	for time.Now().Before(deadline) && x.env.reader.process.Running() && sleep.For(ctx, time.Second) {
 		unresolved := map[string]string{}
 		var key, status string
 		rows, _ := conn.Query(ctx, unresolvedSQL) // ForEachRow returns the error

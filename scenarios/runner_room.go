@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/harness/infra/proctime"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -38,7 +39,7 @@ func MachineCores() float64 {
 // or that other programs use it.
 func MachineHasRoom(ctx context.Context) bool {
 	busyBefore, allBefore := proctime.Machine()
-	if !pause(ctx, roomWatch) {
+	if !sleep.For(ctx, roomWatch) {
 		return false
 	}
 	busy, all := proctime.Machine()

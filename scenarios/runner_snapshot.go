@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -43,7 +44,7 @@ func (x *variantRun) snapshot(ctx context.Context) (evidence.Final, error) {
 			return final, err
 		}
 		waited := time.Duration(x.clock() - began)
-		if x.rested && x.alertMayCome(final, waited) && pause(ctx, time.Second) {
+		if x.rested && x.alertMayCome(final, waited) && sleep.For(ctx, time.Second) {
 			continue
 		}
 		after, err := changes.count(ctx)
@@ -83,7 +84,7 @@ func (x *variantRun) awaitSweeper(ctx context.Context) error {
 			return err
 		}
 		x.showPending(map[string]string{"an UNKNOWN email": "waits for the sweeper's alert"})
-		if !pause(ctx, settleAgain) {
+		if !sleep.For(ctx, settleAgain) {
 			return ctx.Err()
 		}
 	}

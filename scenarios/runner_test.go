@@ -20,6 +20,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
+	"mailproof/internal/sleep"
 	"mailproof/reports"
 )
 
@@ -96,7 +97,7 @@ func (*fakeTarget) Cancel(context.Context, string) evidence.OpOutcome { return e
 func (*fakeTarget) Key(booking string, _ int) string { return "ticket:" + booking }
 
 func (t *fakeTarget) Confirm(ctx context.Context, booking, recipient string) evidence.OpOutcome {
-	pause(ctx, t.slow)
+	sleep.For(ctx, t.slow)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, again := t.mails[booking]; again {
@@ -651,7 +652,7 @@ func TestVariantsRunInParallelAsFarAsThatChangesNoVerdict(t *testing.T) {
 }
 
 func TestABusyMachineRunsOneVariantAfterTheOther(t *testing.T) {
-	busy := func(ctx context.Context) bool { return !pause(ctx, time.Second) }
+	busy := func(ctx context.Context) bool { return !sleep.For(ctx, time.Second) }
 	sum, seen := runAll(t, t.TempDir(), func(r *Runner) { r.Room = busy }, named("first", 20), named("second", 40), named("third", 200))
 	require.Equal(t, verify.Pass, sum.Verdict, "%v", sum.Scenarios)
 	require.Empty(t, seen.beside)

@@ -16,6 +16,7 @@ import (
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 	"mailproof/reports"
 )
 
@@ -53,7 +54,7 @@ func TestAStepThatTimesOutWaitingForTheSystemHasMissedATimeLimit(t *testing.T) {
 	}
 	outageOf := func(server evidence.Server, err error) faults.Outage {
 		return faults.Outage{Title: "down", Harm: evidence.Breaking(evidence.Down, server), Inject: func(ctx context.Context) (faults.Witness, error) {
-			pause(ctx, 20*time.Second)
+			sleep.For(ctx, 20*time.Second)
 			return faults.Witness{Text: "seen", Count: 1}, err
 		}}
 	}

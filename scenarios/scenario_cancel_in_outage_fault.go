@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/faults/proxy"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -199,7 +200,7 @@ func (j *jointOutage) inject(ctx context.Context) (faults.Witness, error) {
 			return faults.Witness{}, err
 		}
 	}
-	pause(ctx, max(outageLasts-time.Since(began), outboxTime))
+	sleep.For(ctx, max(outageLasts-time.Since(began), outboxTime))
 	unread, _, err := faults.GroupLag(ctx, j.env.Brokers, j.env.Topic)
 	if err != nil || unread == 0 {
 		return faults.Witness{}, err

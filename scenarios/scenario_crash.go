@@ -19,6 +19,7 @@ import (
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // What happens to a process at a crash point.
@@ -416,7 +417,7 @@ func (s *crashCase) pause(ctx context.Context, victim targets.Process, t trap, p
 		return fmt.Errorf("pausing %s: %w", victim.Name(), err)
 	}
 	t.disarm()
-	if !pause(ctx, s.point.pauseFor) {
+	if !sleep.For(ctx, s.point.pauseFor) {
 		return ctx.Err()
 	}
 	took := s.awaitIdle(ctx, p, takeWait-s.point.pauseFor) == nil
@@ -443,7 +444,7 @@ func (s *crashCase) awaitIdle(ctx context.Context, p *batch, bound time.Duration
 			return nil
 		case time.Now().After(deadline):
 			return wait.Missed(fmt.Errorf("not idle %s after the fault: %s", bound, why))
-		case !pause(ctx, 100*time.Millisecond):
+		case !sleep.For(ctx, 100*time.Millisecond):
 			return ctx.Err()
 		}
 	}

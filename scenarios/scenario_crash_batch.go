@@ -16,6 +16,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // batch is a few customers who lead a process to a crash point.
@@ -219,7 +220,7 @@ func (p *batch) await(ctx context.Context, state string) error {
 		if why == "" && err == nil {
 			return nil
 		}
-		if !pause(ctx, 20*time.Millisecond) {
+		if !sleep.For(ctx, 20*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -298,7 +299,7 @@ func (p *batch) discard(ctx context.Context, b Booking) error {
 		if time.Now().After(deadline) {
 			return wait.Missed(err)
 		}
-		if !pause(ctx, retryPause) {
+		if !sleep.For(ctx, retryPause) {
 			return err
 		}
 	}

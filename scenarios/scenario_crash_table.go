@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
+	"mailproof/internal/plural"
 	"mailproof/internal/runid"
 	"mailproof/reports"
 )
@@ -345,10 +346,8 @@ func (c CrashCell) remark() string {
 	if c.Verdict != verify.Pass {
 		words = append(words, "**"+string(c.Verdict)+"**")
 	}
-	if c.Extra == 1 {
-		words = append(words, "1 duplicate")
-	} else if c.Extra > 1 {
-		words = append(words, fmt.Sprintf("%d duplicates", c.Extra))
+	if c.Extra > 0 {
+		words = append(words, plural.Count(c.Extra, "duplicate"))
 	}
 	return strings.Join(words, ", ")
 }

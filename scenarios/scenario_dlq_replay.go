@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // dlqReplay rejects every email until all are DEAD with a dead letter and an alert. Then the
@@ -128,7 +129,7 @@ func (r *replays) awaitDead(ctx context.Context) error {
 		if dead >= want {
 			return nil
 		}
-		if !pause(ctx, pollEvery) {
+		if !sleep.For(ctx, pollEvery) {
 			return ctx.Err()
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // experiments runs the experiments of the requirements (section 6) that need the whole
@@ -130,7 +131,7 @@ func await[T any](ctx context.Context, s *experimentEnv, what, database, sql str
 		if time.Now().After(deadline) {
 			return v, wait.Missed(fmt.Errorf("%s: not within %s", what, experimentTimeout))
 		}
-		if !pause(ctx, 50*time.Millisecond) {
+		if !sleep.For(ctx, 50*time.Millisecond) {
 			return v, wait.Ended(ctx, fmt.Errorf("%s: %w", what, ctx.Err()))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/internal/overdue"
+	"mailproof/internal/plural"
 )
 
 func allExperiments() []experiment {
@@ -108,20 +109,13 @@ func (s *experimentEnv) rule(b smtp.Builder) error {
 	return err
 }
 
-func howMany(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
-
 func runLostReply(ctx context.Context, s *experimentEnv) (string, error) {
 	if err := errors.Join(s.rule(smtp.On(smtp.StageStored, smtp.Drop).First(1)), s.confirm(ctx)); err != nil {
 		return "", err
 	}
 	state, err := s.settled(ctx)
 	attempts, _, ids := s.attempts()
-	return fmt.Sprintf("%d attempts, %s, %s", attempts, howMany(len(ids), "Message-ID", "Message-IDs"), state), err
+	return fmt.Sprintf("%d attempts, %s, %s", attempts, plural.Count(len(ids), "Message-ID"), state), err
 }
 
 // runCancelWhileHeld cancels while the mail server holds the email at a stage, and releases the email
@@ -156,7 +150,7 @@ func runCancelWhileHeld(at script.Stage, refused bool) func(context.Context, *ex
 		s.Mail.Release(hold.ID)
 		state, err := s.settled(ctx)
 		_, copies, _ := s.attempts()
-		return howMany(copies, "copy", "copies") + ", " + state, err
+		return plural.Irregular(copies, "copy", "copies") + ", " + state, err
 	}
 }
 
@@ -248,7 +242,7 @@ func runDuplicateEvent(more int, foreign bool) func(context.Context, *experiment
 func rowsAndCopies(ctx context.Context, s *experimentEnv) (string, error) {
 	rows, err := read[int](ctx, s, "notify", `SELECT count(*) FROM notifications WHERE booking_id = $1`, s.booking.ID)
 	_, copies, _ := s.attempts()
-	return howMany(rows, "row", "rows") + ", " + howMany(copies, "copy", "copies"), err
+	return plural.Count(rows, "row") + ", " + plural.Irregular(copies, "copy", "copies"), err
 }
 
 func runTombstone(ctx context.Context, s *experimentEnv) (string, error) {
@@ -275,5 +269,5 @@ func afterTomb(ctx context.Context, s *experimentEnv) (string, error) {
   CASE WHEN status = 'CANCELLED' THEN 'a tombstone' ELSE status END || CASE WHEN event_id IS NULL THEN ' without event id' ELSE ' with an event id' END, ', ')
   || '; the confirmation adds ' || count(*) - 1 || ' rows' FROM notifications WHERE booking_id = $1`, s.booking.ID)
 	_, copies, _ := s.attempts()
-	return what + "; " + howMany(copies, "copy", "copies"), err
+	return what + "; " + plural.Irregular(copies, "copy", "copies"), err
 }

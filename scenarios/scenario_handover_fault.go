@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/faults/proxy"
 	"mailproof/harness/targets"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -131,7 +132,7 @@ func (h *handingOver) offerWork(ctx context.Context) error {
 	if err := stopCleanly(ctx, h.peer); err != nil {
 		return err
 	}
-	pause(ctx, takeWorkTime)
+	sleep.For(ctx, takeWorkTime)
 	if err := h.peer.Restart(ctx); err != nil {
 		return err
 	}
@@ -236,7 +237,7 @@ func (h *handingOver) awaitTickets(ctx context.Context, bookings []Booking) (inT
 
 func awaitUntil(ctx context.Context, deadline time.Time, done func() bool) bool {
 	for !done() {
-		if time.Now().After(deadline) || !pause(ctx, handoverPace) {
+		if time.Now().After(deadline) || !sleep.For(ctx, handoverPace) {
 			return false
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -116,7 +117,7 @@ func pauseUntilResent(ctx context.Context, env *Env, target crashable) (keys []s
 		return nil, err
 	}
 	deadline := time.Now().Add(maxPauseAfterClaim)
-	for time.Now().Before(deadline) && pause(ctx, 100*time.Millisecond) {
+	for time.Now().Before(deadline) && sleep.For(ctx, 100*time.Millisecond) {
 		rows, _ := conn.Query(ctx, resentSQL, pausedAt) // CollectRows returns the error
 		keys, err = pgx.CollectRows(rows, pgx.RowTo[string])
 		if err != nil || len(keys) > 0 {

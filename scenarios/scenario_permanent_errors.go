@@ -10,6 +10,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/internal/percentile"
 )
 
 // permanentErrors is T6.4: malformed addresses, unknown users and domains, and contents that are
@@ -98,7 +99,7 @@ func checkPermanentErrors(c *checking) {
 	}
 	if len(waits) > 0 {
 		slices.Sort(waits)
-		c.measure(deadLetterDelay, waits[(len(waits)*95+99)/100-1], "ms", fmt.Sprintf("the shortest retry delay is %s", slices.Min(c.Meta.RetryDelays)))
+		c.measure(deadLetterDelay, percentile.Of(waits, 0.95), "ms", fmt.Sprintf("the shortest retry delay is %s", slices.Min(c.Meta.RetryDelays)))
 	}
 }
 

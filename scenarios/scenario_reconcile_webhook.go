@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // reconcileWebhook is lost-reply under at-most-once over an HTTP API. Each email whose reply was lost
@@ -195,7 +196,7 @@ func (h *hooking) awaitReported(ctx context.Context) ([]string, error) {
 				})
 				break
 			}
-			if !pause(ctx, 100*time.Millisecond) {
+			if !sleep.For(ctx, 100*time.Millisecond) {
 				return nil, ctx.Err()
 			}
 		}

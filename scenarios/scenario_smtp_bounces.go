@@ -15,6 +15,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -57,7 +58,7 @@ func smtpBounces() Scenario {
 		}, env.outage(bouncedSentAgain, usual))
 		settle := func(ctx context.Context) error {
 			err := env.awaitRecovery(ctx)
-			pause(ctx, 2*time.Second) // so that bounces are on their way when the next outage begins
+			sleep.For(ctx, 2*time.Second) // so that bounces are on their way when the next outage begins
 			return err
 		}
 		return append([]faults.Fault{rules}, faults.Sequence(evidence.Now, settle, steps...)...)

@@ -17,6 +17,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/faults"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // withCampaign gives a flood without a size its 50,000 emails.
@@ -149,7 +150,7 @@ const (
 // machine would decide whether the tickets meet a backlog.
 func (c *campaignToEnd) keepBacklog(ctx context.Context) error {
 	for float64(c.stored.Load()) < maxSentInUpload*float64(len(c.keys)) {
-		if !pause(ctx, progressEvery) {
+		if !sleep.For(ctx, progressEvery) {
 			return nil
 		}
 	}
@@ -199,7 +200,7 @@ const campaignStall = 2 * time.Minute
 func (c *campaignToEnd) awaitEnd(ctx context.Context) error {
 	moved := time.Now()
 	wait := overdue.Begin(overdue.Progress)
-	for before := c.stored.Load(); pause(ctx, 2*pollEvery); {
+	for before := c.stored.Load(); sleep.For(ctx, 2*pollEvery); {
 		if now := c.stored.Load(); now != before {
 			before = now
 			moved = time.Now()
@@ -240,7 +241,7 @@ func (c *campaignToEnd) awaitProgress(ctx context.Context, f Scheduled) error {
 			return c.stalled
 		case ended > 0:
 			return fmt.Errorf("the campaign ended with %d of %d emails delivered, before the fault was due", stored, len(c.keys))
-		case !pause(ctx, progressEvery):
+		case !sleep.For(ctx, progressEvery):
 			return ctx.Err()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // cancelInSend is the fault customers-cancel at a ticket. A customer books, and cancels while the mail server holds
@@ -122,7 +123,7 @@ func (env *Env) awaitCancelRequested(ctx context.Context, key string) error {
 		return err
 	}
 	defer func() { _ = conn.Close(ctx) }()
-	for pause(ctx, every) {
+	for sleep.For(ctx, every) {
 		var requested bool
 		if err := conn.QueryRow(ctx, cancelRequestedSQL, key).Scan(&requested); err != nil || requested {
 			return err

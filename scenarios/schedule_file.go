@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"mailproof/internal/jsonc"
+	"mailproof/internal/textfile"
 )
 
 // MaxScheduleSize limits a schedule file, in bytes. It is enough for 20,000 customers.
@@ -50,7 +51,7 @@ func (s *Schedule) decode(body []byte) error {
 	if len(body) > MaxScheduleSize {
 		return fmt.Errorf("it is larger than the limit of %d MiB", MaxScheduleSize>>20)
 	}
-	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	body = textfile.Decode(body)
 	switch {
 	case len(bytes.TrimSpace(body)) == 0:
 		return errors.New("it is empty")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/unicode"
 )
 
 const smallSchedule = `{
@@ -31,6 +32,11 @@ func TestAScheduleAsEditorsSaveIt(t *testing.T) {
 	windows, err := LoadSchedule(scheduleFile(t, "\ufeff"+strings.ReplaceAll(smallSchedule, "\n", "\r\n")))
 	require.NoError(t, err)
 	require.Equal(t, plain, windows)
+	utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(smallSchedule)
+	require.NoError(t, err)
+	powerShell, err := LoadSchedule(scheduleFile(t, utf16))
+	require.NoError(t, err)
+	require.Equal(t, plain, powerShell)
 	commented, err := LoadSchedule(scheduleFile(t, strings.NewReplacer("\n", " // a \"comment\"\n", "}]", ",},]").Replace(smallSchedule)))
 	require.NoError(t, err)
 	require.Equal(t, plain, commented)
@@ -41,7 +47,7 @@ func TestAMistakeInAScheduleIsNamed(t *testing.T) {
 	with := func(old, mistake string) string { return strings.Replace(smallSchedule, old, mistake, 1) }
 	for want, text := range map[string]string{
 		"it is empty":                               " \n",
-		"save it as UTF-8":                          "\xff\xfe{\x00}\x00",
+		"save it as UTF-8":                          "{\x00}\x00",
 		"line 1: a schedule is an object":           "[]",
 		"line 4: this is no JSON":                   with(`"0s"}`, `"0s";}`),
 		"line 5: this is no JSON":                   strings.TrimSuffix(smallSchedule, "}"),

@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/internal/sleep"
 )
 
 // users are the [faults.Users] of a run.
@@ -57,7 +58,7 @@ func (u users) ReplayDead(ctx context.Context) (faults.Witness, error) {
 	}
 	var slow sync.WaitGroup
 	slow.Go(func() { replay(0.5) })
-	for n := 0; n < 8 && pause(ctx, 500*time.Millisecond); n++ {
+	for n := 0; n < 8 && sleep.For(ctx, 500*time.Millisecond); n++ {
 		replay(0)
 	}
 	slow.Wait()

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/fakes/compare"
-	"mailproof/fakes/internal/textfile"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/visible"
+	"mailproof/internal/textfile"
 )
 
 type compareFlags struct {

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"io"
 
-	"mailproof/fakes/internal/textfile"
 	"mailproof/fakes/script"
 	"mailproof/fakes/visible"
+	"mailproof/internal/textfile"
 )
 
 // The limits of the files that a user names. The last two hold a full ledger of 1,000,000 rows.

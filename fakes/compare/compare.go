@@ -2,7 +2,7 @@
 // application: it compares a list of keys (or recipients), each of which should
 // have arrived once, with the ledger of a fake mail server.
 //
-// It imports nothing of this module but fakes/ledger, fakes/visible and fakes/internal/textfile.
+// It imports nothing of this module but the other packages of fakes/ and internal/textfile.
 package compare
 
 import (

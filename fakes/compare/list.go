@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"mailproof/fakes/internal/address"
-	"mailproof/fakes/internal/textfile"
+	"mailproof/internal/textfile"
 )
 
 // maxLine bounds a line of a list, in bytes.

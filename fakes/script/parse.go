@@ -6,13 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"slices"
 	"strings"
 
-	"mailproof/fakes/internal/textfile"
 	"mailproof/internal/jsonc"
+	"mailproof/internal/textfile"
 )
 
 // ParseRules reads rules as JSON: one rule, a list of rules, or an object with
@@ -39,11 +38,7 @@ type File struct {
 // Both accept UTF-16, comments, a comma after the last element, and numbers in quotes. Each error
 // names its line.
 func ParseFile(data []byte) (File, error) {
-	text, err := io.ReadAll(textfile.UTF8(bytes.NewReader(data)))
-	if err != nil {
-		return File{}, err
-	}
-	f := File{text: jsonc.Strict(text)}
+	f := File{text: jsonc.Strict(textfile.Decode(data))}
 	if len(bytes.TrimSpace(f.text)) == 0 {
 		return File{}, errors.New("no rules: the input is empty")
 	}

@@ -25,7 +25,7 @@ func TestRulesAsPeopleSaveThem(t *testing.T) {
 		"plain":                   twoRules,
 		"byte-order mark":         "\ufeff" + twoRules,
 		"UTF-16 of PowerShell":    utf16(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16 without a mark":   utf16(unicode.BigEndian, unicode.IgnoreBOM),
+		"UTF-16, big-endian":      utf16(unicode.BigEndian, unicode.UseBOM),
 		"comments, and CR":        strings.ReplaceAll("# \"mine\n/* two\nlines */"+strings.ReplaceAll(twoRules, "\n", " // it's\n"), "\n", "\r"),
 		"commas after the last":   strings.NewReplacer("451}", "451,}", "\n]", ", // end\n]").Replace(twoRules),
 		"a number in quotes":      strings.Replace(twoRules, "451", `"451"`, 1),

@@ -34,7 +34,7 @@ func causeOf(complaint string, found rune) string {
 	says := func(part string) bool { return strings.Contains(complaint, part) }
 	switch {
 	case found == 0:
-		return "this is not a text file"
+		return "this is not a text file: save it as UTF-8"
 	case says("exceeded max depth"):
 		return "too many brackets inside each other"
 	case says("in string") && found == '\t':

@@ -12,6 +12,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 // Application is a foreign application that runs, and what a run without a fault has shown of it.
@@ -224,7 +225,7 @@ func (r *armed) until(ctx context.Context, idle time.Duration, so func() bool) e
 		if time.Since(since) > idle {
 			return ErrNoMoment
 		}
-		if !sleep(ctx, glance) {
+		if !sleep.For(ctx, glance) {
 			return ctx.Err()
 		}
 	}

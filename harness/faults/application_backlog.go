@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/internal/wire"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 // IsWorker reports whether the steps of a process may be broken while a workload runs. Others may
@@ -97,7 +98,7 @@ func (b *backlog) meet(ctx context.Context, s wire.Step, answered bool) wire.Act
 	action, err := wire.Cut, error(nil)
 	switch b.way {
 	case StepSlow:
-		sleep(ctx, slowStep)
+		sleep.For(ctx, slowStep)
 		action = wire.Pass
 	case StepFails:
 		action = wire.Fail

@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/internal/wire"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 // The faults that break each step of an order, or each service.
@@ -443,7 +444,7 @@ func (w *stepWatch) try(ctx context.Context, t *trap) (c Case, stuck bool, err e
 	})
 	// The steps of two orders cannot be told apart, so none of them shows that both are complete.
 	w.within(ctx, afterwards-settling, func() bool { return !t.overtakes && served() && w.complete(t) })
-	sleep(ctx, settling)
+	sleep.For(ctx, settling)
 	if t.way == StepSlow && t.instead == nil && w.commitsOrder(t.target) {
 		c.NotOvertaken = missed
 		c.Reader = w.readerOf(t.Step, max(t.from, t.overtakerEnded))
@@ -489,7 +490,7 @@ func (w *stepWatch) stillSends(ctx context.Context, email string) bool {
 	w.turn(email, nil)
 	order := w.Order(ctx)
 	answered := w.within(ctx, w.Wait, func() bool { return w.hasOutcome(order) })
-	sleep(ctx, afterwards)
+	sleep.For(ctx, afterwards)
 	return answered
 }
 
@@ -542,7 +543,7 @@ func (w *stepWatch) drained(ctx context.Context, c Case, step Step, left int, be
 		return works || served()
 	})
 	w.within(ctx, 2*time.Second, served)
-	sleep(ctx, afterwards)
+	sleep.For(ctx, afterwards)
 	return true
 }
 

@@ -13,6 +13,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/internal/wire"
+	"mailproof/internal/sleep"
 )
 
 // Chain is faults that meet one order. Each waits for its moment from when the one before it begins.
@@ -107,7 +108,7 @@ type chaining struct {
 
 func (a *chaining) run(ctx context.Context, chains []Chain) (w Witness, err error) {
 	if a.Order != nil {
-		sleep(ctx, idleFor) // shows what polling and heartbeats look like
+		sleep.For(ctx, idleFor) // shows what polling and heartbeats look like
 	}
 	var stories []string
 	for i, plan := range chains {
@@ -157,13 +158,13 @@ func (c *chain) run(ctx context.Context) error {
 		again = max(again, p.Again)
 	}
 	c.locked(func() { c.changed = time.Now() })
-	for !c.finished(served, again) && sleep(ctx, glance) {
+	for !c.finished(served, again) && sleep.For(ctx, glance) {
 	}
 	c.locked(func() { c.waiting = nil; stop() })
 	c.working.Wait()
 	if c.Order != nil { // an email that takes longer is awaited at the end of the run
 		c.within(ctx, again+2*time.Second, served)
-		sleep(ctx, afterwards)
+		sleep.For(ctx, afterwards)
 	}
 	c.conclude(affected)
 	return c.err

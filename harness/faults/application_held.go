@@ -10,6 +10,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -49,10 +50,10 @@ func ageOf(hold script.Hold) time.Duration { return time.Duration(evidence.Now()
 
 // awaitGivingUp returns the words for what has ended the wait.
 func (r *armed) awaitGivingUp(ctx context.Context, hold script.Hold) string {
-	sleep(ctx, sentAlong)
+	sleep.For(ctx, sentAlong)
 	written := r.unread(hold)
 	attempts := r.attemptsLike(hold)
-	for sleep(ctx, 5*glance) {
+	for sleep.For(ctx, 5*glance) {
 		switch {
 		case !r.waits(hold):
 			return "until its sender closed the connection"

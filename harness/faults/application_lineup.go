@@ -9,6 +9,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -87,7 +88,7 @@ func (r *armed) orderInLine(ctx context.Context, m moment, plan lineUp) (line, e
 		if pair >= plan.pairs || time.Since(began) > maxLineUpHold/2 {
 			break
 		}
-		sleep(ctx, claimTime)
+		sleep.For(ctx, claimTime)
 		if !ahead.holds() {
 			break
 		}

@@ -13,6 +13,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 // Once is how a fault meets a single order, as a [Link] of a [Chain].
@@ -70,7 +71,7 @@ func answered(text string, lasts time.Duration, smtp, http script.Builder) *Once
 		s.atEmail(script.On(b.Rule().Action.Stage, script.HoldUntilReleased), func(_ script.Hold, release func()) {
 			s.begins("%s", text)
 			release()
-			sleep(s.ctx, s.Lasts.D())
+			sleep.For(s.ctx, s.Lasts.D())
 		}, b)
 	}}
 }
@@ -117,7 +118,7 @@ func pauseOnce(s *strike, from sender, begun func()) error {
 	}
 	begun()
 	from.release()
-	sleep(s.ctx, s.Lasts.D())
+	sleep.For(s.ctx, s.Lasts.D())
 	return from.Resume(context.WithoutCancel(s.ctx))
 }
 
@@ -146,7 +147,7 @@ func atTime(aim Aim, lasts time.Duration, start func(*strike) (end func())) *Onc
 			end := start(s)
 			s.beside(func() {
 				if end != nil {
-					sleep(s.ctx, s.Lasts.D())
+					sleep.For(s.ctx, s.Lasts.D())
 					end()
 				}
 			})
@@ -158,7 +159,7 @@ func atTime(aim Aim, lasts time.Duration, start func(*strike) (end func())) *Onc
 			now()
 		default:
 			s.beside(func() {
-				if sleep(s.ctx, s.After.D()) {
+				if sleep.For(s.ctx, s.After.D()) {
 					now()
 				}
 			})

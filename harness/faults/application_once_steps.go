@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/internal/wire"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 // Events of a step that is slow. They have its label in place of a process.
@@ -136,7 +137,7 @@ func (s *strike) spring(ctx context.Context, p *application.Process, step string
 		s.Note(s.Target, StepHeld)
 		defer s.Note(s.Target, StepGoesOn)
 		s.begins("%s of %s is slow", step, process)
-		sleep(ctx, s.Lasts.D())
+		sleep.For(ctx, s.Lasts.D())
 		return wire.Pass
 	case StepFails:
 		s.begins("%s of %s fails", step, process)

@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/internal/wire"
+	"mailproof/internal/sleep"
 )
 
 // While [StepSlow] holds a step, a second customer orders. A sender that keeps a position instead of marking each row
@@ -62,7 +63,7 @@ func (w *stepWatch) planOvertaking(t *trap, left int) {
 
 // holdSlowStep returns when the step may go on.
 func (t *trap) holdSlowStep(ctx context.Context) {
-	if !sleep(ctx, slowStep) || t.overtaken == nil {
+	if !sleep.For(ctx, slowStep) || t.overtaken == nil {
 		return
 	}
 	select {
@@ -82,7 +83,7 @@ func (w *stepWatch) overtake(ctx context.Context, t *trap, first Placed, reached
 	await := func(so func() bool) {
 		w.within(ctx, longestHold, func() bool { return so() || closed(first.Done) || closed(t.sprung) })
 	}
-	sleep(ctx, headStart)
+	sleep.For(ctx, headStart)
 	second = w.Order(ctx)
 	await(func() bool { return closed(second.Done) || time.Now().After(limit) })
 	if _, succeeded := w.Customers.Order(second.Email); succeeded {

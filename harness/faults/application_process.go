@@ -14,6 +14,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -98,7 +99,7 @@ func (r *armed) hitNext(ctx context.Context, m moment, do func(context.Context, 
 	if err != nil {
 		return Witness{}, err
 	}
-	sleep(ctx, notingTime)
+	sleep.For(ctx, notingTime)
 	return r.doToSender(ctx, hold, l.release, do)
 }
 
@@ -123,7 +124,7 @@ func (r *armed) hitInLine(ctx context.Context, m moment, timeToNote time.Duratio
 	// Another thread may still be sending the email ahead.
 	accepted := r.until(ctx, 2*notingTime, func() bool { return r.hasAccepted(l) }) == nil
 	if accepted {
-		sleep(ctx, timeToNote)
+		sleep.For(ctx, timeToNote)
 	}
 	hasBacklog := r.hasBacklog(l)
 	w, err := r.doToSender(ctx, hold, l.release, do)
@@ -207,7 +208,7 @@ func pauseSender(ctx context.Context, s sender) error {
 		return err
 	}
 	s.release()
-	sleep(ctx, pausedFor)
+	sleep.For(ctx, pausedFor)
 	return s.Resume(context.WithoutCancel(ctx))
 }
 

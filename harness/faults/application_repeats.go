@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/internal/wire"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -63,7 +64,7 @@ func holdWrites(c Customers) func(context.Context, wire.Step) wire.Action {
 		hold := seen[key] <= 2
 		mu.Unlock()
 		if hold {
-			sleep(ctx, raceWindow)
+			sleep.For(ctx, raceWindow)
 		}
 		return wire.Pass
 	}

@@ -9,6 +9,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 // serviceAway is the least time for which a service is killed, unreachable or paused.
@@ -139,7 +140,7 @@ func (w *stepWatch) orderUntilBack(ctx context.Context, c *Case, away time.Durat
 		order = w.Order(ctx)
 		c.Customers = append(c.Customers, order.Email)
 	}
-	sleep(ctx, away)
+	sleep.For(ctx, away)
 	c.To, err = back()
 	if order.Email != "" {
 		w.within(ctx, serviceAway, func() bool { return closed(order.Done) })
@@ -147,7 +148,7 @@ func (w *stepWatch) orderUntilBack(ctx context.Context, c *Case, away time.Durat
 			c.Committed = []string{order.Email}
 		}
 	}
-	sleep(ctx, afterwards)
+	sleep.For(ctx, afterwards)
 	w.recovered(ctx)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 // LongServiceFault is how long [ServiceLongOutage] and [ServiceLongPause] last, unless [Params.Lasts] is set. It is more
@@ -48,5 +49,5 @@ func (w *stepWatch) takeFromIdle(ctx context.Context, s application.Service, way
 func (r *armed) warmUp(ctx context.Context) bool {
 	order := r.Order(ctx)
 	served := func() bool { return closed(order.Done) && r.Served(order.Email) }
-	return r.until(ctx, r.Wait, served) == nil && sleep(ctx, overdueTime)
+	return r.until(ctx, r.Wait, served) == nil && sleep.For(ctx, overdueTime)
 }

@@ -9,6 +9,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -57,7 +58,7 @@ func keepSilent(ctx context.Context, r *armed) (Witness, error) {
 		limit = r.Patience
 	}
 	silence := &Silence{Emails: r.perMessage(), Allowed: mayWait}
-	for missing, stored := len(r.Usual), 0; sleep(ctx, 5*glance); {
+	for missing, stored := len(r.Usual), 0; sleep.For(ctx, 5*glance); {
 		silence.Lasted = time.Duration(evidence.Now() - hold.Since)
 		if !r.waits(hold) {
 			r.server().Release(hold.ID)

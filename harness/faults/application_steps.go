@@ -15,6 +15,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/internal/wire"
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 // Step is something that a process does for each order, and that changes a service or hands over an email.
@@ -275,7 +276,7 @@ func (w *stepWatch) learn(ctx context.Context) error {
 			return err
 		}
 		// A timer that each order meets comes at least once in the time that an order takes.
-		sleep(ctx, min(max(idleFor, time.Since(began)), longestIdle))
+		sleep.For(ctx, min(max(idleFor, time.Since(began)), longestIdle))
 		p.busy, p.idle = append(p.busy, seen), append(p.idle, w.turn("", nil))
 	}
 	w.locked(func() {
@@ -331,7 +332,7 @@ func (w *stepWatch) calls() int {
 // still does not use up the time, and one in which a step is held counts a tenth.
 func (w *stepWatch) within(ctx context.Context, limit time.Duration, so func() bool) bool {
 	for !so() {
-		if limit -= map[bool]time.Duration{false: glance, true: glance / 10}[w.holding.Load() > 0]; limit < 0 || !sleep(ctx, glance) {
+		if limit -= map[bool]time.Duration{false: glance, true: glance / 10}[w.holding.Load() > 0]; limit < 0 || !sleep.For(ctx, glance) {
 			return false
 		}
 	}

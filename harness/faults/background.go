@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"mailproof/internal/overdue"
 )
@@ -108,16 +107,4 @@ func (s *series[T]) results(steps string) ([]T, error) {
 		return nil, fmt.Errorf("%d of %d %s were made", n, s.steps, steps)
 	}
 	return s.seen, nil
-}
-
-// sleep waits for d and reports whether ctx is still alive.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

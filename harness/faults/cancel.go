@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/internal/sleep"
 )
 
 // The fields of mailproof.yaml without which a fault of an application is left out.
@@ -253,7 +254,7 @@ func cancelledInAttempt(rejections int, moment string) maker {
 				treat(address, func(r *armed) { count.Add(1); r.cancel(ctx, address) })
 			}
 			for _, address := range stay {
-				treat(address, func(r *armed) { sleep(ctx, r.Customers.Grace()) })
+				treat(address, func(r *armed) { sleep.For(ctx, r.Customers.Grace()) })
 			}
 			if all.Wait(); !tried.Load() {
 				return count.witness(ctx, moment, ErrNoMoment)

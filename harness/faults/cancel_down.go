@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/harness/targets/application"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -40,7 +41,7 @@ func cancelledWhileDown(s Site, p Params) Outage {
 			return Witness{}, err
 		}
 		_ = r.until(ctx, r.Wait, func() bool { return r.holds() || r.Served(stays) }) // the run waits for what is missing
-		sleep(ctx, r.Customers.Grace())
+		sleep.For(ctx, r.Customers.Grace())
 		_ = r.until(ctx, r.Wait, func() bool { return !r.Customers.InGrace(cancelled) }) // the verdict says if it has no end
 		return Witness{Text: cancelled + " ordered and cancelled while these were down: " + strings.Join(r.Senders, ", "), Count: 1}, ctx.Err()
 	})

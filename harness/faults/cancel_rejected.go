@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/sleep"
 )
 
 // Canceller is a customer or a service whose cancellation Postgres rejects.
@@ -60,7 +61,7 @@ func (c Canceller) reject(o *operator, s Site, id string) (rejected bool) {
 	if rejected && c.Parks && o.notices(damage.Parked) && c.Meanwhile != nil {
 		c.Meanwhile(o.ctx)
 	}
-	sleep(o.ctx, temptedFor)
+	sleep.For(o.ctx, temptedFor)
 	replayAfterRepair(o, damage)
 	c.Again(o.ctx)
 	return rejected

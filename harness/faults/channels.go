@@ -9,6 +9,7 @@ import (
 	"mailproof/fakes/providers"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 // ofSMS lets a fault of the mail server act on the SMS provider.
@@ -77,7 +78,7 @@ func smsUndelivered(s Site, p Params) Outage {
 	inject := o.Inject
 	o.Inject = func(ctx context.Context) (Witness, error) {
 		w, err := inject(ctx)
-		sleep(ctx, lateBy)
+		sleep.For(ctx, lateBy)
 		callbacks := s.Mail.(*providers.Server).Callbacks()
 		for _, a := range s.Mail.Ledger() {
 			if a.Stored && Returned(a.Fault) && slices.ContainsFunc(callbacks, func(c providers.Callback) bool {

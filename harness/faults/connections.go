@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"mailproof/harness/faults/proxy"
+	"mailproof/internal/sleep"
 )
 
 // AnswerLost loses answers of server to work that it has done. If too few answers come within wait,
@@ -43,7 +44,7 @@ func ConnectionsReset(server string, p *proxy.Proxy, rounds int, pause time.Dura
 			n := 0
 			for range rounds {
 				n += p.Reset()
-				if !sleep(ctx, pause) {
+				if !sleep.For(ctx, pause) {
 					return Witness{}, ctx.Err()
 				}
 			}
@@ -82,7 +83,7 @@ func stalledBy(stall func(), server string, p *proxy.Proxy, lasts time.Duration,
 		Inject: func(ctx context.Context) (Witness, error) {
 			before := p.Stalled()
 			stall()
-			ok := sleep(ctx, lasts)
+			ok := sleep.For(ctx, lasts)
 			n := p.Stalled() - before
 			if cut {
 				p.Reset()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"mailproof/harness/targets"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -60,7 +61,7 @@ func (o *operator) replay(d targets.Damage) error {
 
 func replayAfterRepair(o *operator, d targets.Damage) {
 	o.until(func() error { return d.Repair(o.ctx) })
-	sleep(o.ctx, time.Second) // an event that has just failed for the last time is parked now
+	sleep.For(o.ctx, time.Second) // an event that has just failed for the last time is parked now
 	o.untilSystem(func() error {
 		n, err := d.Parked(o.ctx)
 		if err != nil || n == 0 {

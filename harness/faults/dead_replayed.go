@@ -6,6 +6,7 @@ import (
 
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/internal/sleep"
 )
 
 // deadReplayed lets two operators replay at the same time. They race only if several emails are
@@ -25,7 +26,7 @@ func deadReplayed(s Site, p Params) Outage {
 				return Witness{}, err
 			}
 			// It also sleeps after the last rejection, which is not yet recorded in its row.
-			done = !sleep(ctx, 200*time.Millisecond) || w.Count >= customers || time.Now().After(end)
+			done = !sleep.For(ctx, 200*time.Millisecond) || w.Count >= customers || time.Now().After(end)
 		}
 		if err := rejects.Remove(ctx); err != nil {
 			return Witness{}, err

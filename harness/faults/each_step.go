@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 // eachBroken breaks every kind of step once. It first cuts and refuses the connections to RabbitMQ, because
@@ -20,7 +21,7 @@ func eachBroken(server evidence.Server, answers bool) maker {
 			if server == evidence.RabbitMQ {
 				proxy.Refuse(true)
 				proxy.Reset()
-				sleep(ctx, min(p.Lasts, time.Second))
+				sleep.For(ctx, min(p.Lasts, time.Second))
 				proxy.Refuse(false)
 			}
 			err := For(p.Lasts)(ctx)

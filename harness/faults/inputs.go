@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"mailproof/internal/sleep"
 )
 
 // Inputs hands inputs to the system that no client of it makes, one after the other.
@@ -21,7 +23,7 @@ func NewInputs(name string, every time.Duration, count int, put func(ctx context
 	i.series = newSeries[string](name, "inputs", count, func(ctx context.Context) error {
 		began := time.Now()
 		for n := range count {
-			if !sleep(ctx, time.Until(began.Add(time.Duration(n+1)*every))) {
+			if !sleep.For(ctx, time.Until(began.Add(time.Duration(n+1)*every))) {
 				return ctx.Err()
 			}
 			kind, err := put(ctx, n)

@@ -13,6 +13,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -102,7 +103,7 @@ func (k *KillWhileHeld) run(ctx context.Context) error {
 		if rule, err = k.kill(ctx, s, rule, armNext); err != nil {
 			return err
 		}
-		if !sleep(ctx, k.gap()) {
+		if !sleep.For(ctx, k.gap()) {
 			return ctx.Err()
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"mailproof/internal/sleep"
 )
 
 // KillAtRandom kills a process at moments that the seed drew, whatever it is
@@ -21,7 +23,7 @@ func NewKillAtRandom(victim Process, gaps []time.Duration, one *sync.Mutex) *Kil
 	k := &KillAtRandom{victim: victim, one: one}
 	k.series = newSeries[int]("kill-at-random", victim.Name(), len(gaps), func(ctx context.Context) error {
 		for _, gap := range gaps {
-			if !sleep(ctx, gap) {
+			if !sleep.For(ctx, gap) {
 				return ctx.Err()
 			}
 			if err := k.kill(ctx); err != nil {

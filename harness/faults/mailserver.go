@@ -10,6 +10,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 // MailServer is what faults need of a fake mail server; those of SMTP and of
@@ -62,7 +63,7 @@ func serverDown(server MailServer, rule string, stage script.Stage, patience, la
 				return Witness{}, fmt.Errorf("closing pooled connections: %w", err)
 			}
 			for end := time.Now().Add(patience); time.Now().Before(end) && countClosed() == 0; {
-				if !sleep(ctx, 20*time.Millisecond) {
+				if !sleep.For(ctx, 20*time.Millisecond) {
 					return Witness{}, ctx.Err()
 				}
 			}
@@ -70,7 +71,7 @@ func serverDown(server MailServer, rule string, stage script.Stage, patience, la
 				return Witness{}, fmt.Errorf("refusing connections: %w", err)
 			}
 			refused := evidence.Span{From: evidence.Now()}
-			if !sleep(ctx, lasts) {
+			if !sleep.For(ctx, lasts) {
 				return Witness{}, ctx.Err()
 			}
 			refused.To = evidence.Now()

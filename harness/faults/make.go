@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults/proxy"
+	"mailproof/internal/sleep"
 )
 
 // maker is a [Kind.Make]. Those of this file serve the notification system.
@@ -129,7 +130,7 @@ func repeated(o Outage) Outage {
 	inject := o.Inject
 	o.Inject = func(ctx context.Context) (Witness, error) {
 		for {
-			if w, err := inject(ctx); err == nil || !sleep(ctx, pause) {
+			if w, err := inject(ctx); err == nil || !sleep.For(ctx, pause) {
 				return w, err
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/rabbitmq"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -39,7 +40,7 @@ func ServerKilled(title string, n infra.Node, down time.Duration, refused func(c
 			if gone == nil {
 				return Witness{}, fmt.Errorf("%s got SIGKILL, and still serves", n.Name())
 			}
-			if !sleep(ctx, down) {
+			if !sleep.For(ctx, down) {
 				return Witness{}, ctx.Err()
 			}
 			if err := n.Restart(ctx); err != nil {
@@ -253,7 +254,7 @@ func FollowerKilled(c Cluster, down time.Duration) Outage {
 // For returns a function that waits for d, to be passed as meanwhile.
 func For(d time.Duration) func(ctx context.Context) error {
 	return func(ctx context.Context) error {
-		if !sleep(ctx, d) {
+		if !sleep.For(ctx, d) {
 			return ctx.Err()
 		}
 		return nil
@@ -336,7 +337,7 @@ func PublishersBlocked(c Cluster, lasts time.Duration) Outage {
 			if err != nil {
 				return Witness{}, err
 			}
-			if !sleep(ctx, lasts) {
+			if !sleep.For(ctx, lasts) {
 				return Witness{}, ctx.Err()
 			}
 			if err := end(ctx); err != nil {
@@ -547,7 +548,7 @@ func StrangerInGroup(brokers []string, topic, group string, stays time.Duration)
 			if err != nil {
 				return Witness{}, err
 			}
-			if !sleep(ctx, stays) {
+			if !sleep.For(ctx, stays) {
 				return Witness{}, ctx.Err()
 			}
 			stop()

@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/providers"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
+	"mailproof/internal/sleep"
 )
 
 // Rules that change an answer would all meet the first request, if they were in place together.
@@ -26,7 +27,7 @@ func TestEachOddAnswerMeetsARequestOfItsOwn(t *testing.T) {
 
 	var odd []string
 	header := http.Header{"Authorization": {"Bearer re_x"}, "User-Agent": {"test"}, "Content-Type": {"application/json"}}
-	for sleep(ctx, 50*time.Millisecond) {
+	for sleep.For(ctx, 50*time.Millisecond) {
 		_, body, err := request(t.Context(), http.MethodPost, api.URL+"/emails", header, []byte(`{"from":"a@b.test","to":"c@d.test","subject":"s","text":"t"}`))
 		require.NoError(t, err)
 		if len(body) < len(`{"id":""}`) {

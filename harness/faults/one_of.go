@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 // lateBy is how long after its email a late webhook or bounce comes.
@@ -60,7 +61,7 @@ func refusing(rules maker) maker {
 
 // affectedWebhooks waits for the late ones.
 func affectedWebhooks(ctx context.Context, api *resendapi.Server, rules []script.Rule) Witness {
-	sleep(ctx, lateBy)
+	sleep.For(ctx, lateBy)
 	n := 0
 	for _, d := range api.Deliveries() {
 		if slices.ContainsFunc(rules, func(r script.Rule) bool { return strings.Contains(d.Fault, r.Action.Name()) }) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // Runbook is what an operator needs to follow the runbooks of the pipeline.
@@ -54,7 +55,7 @@ func (o *operator) until(try func() error) {
 		if err == nil {
 			return
 		}
-		if !sleep(o.ctx, operatorPause) {
+		if !sleep.For(o.ctx, operatorPause) {
 			o.err = err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"mailproof/harness/faults/proxy"
+	"mailproof/internal/sleep"
 )
 
 // partitionAnswers lets partitions of Kafka store nothing, and answer with an error. The function fail says which ones.
@@ -16,7 +17,7 @@ func partitionAnswers(fail func(*proxy.Proxy, *kerr.Error) *proxy.FailedPartitio
 		return Outage{Target: "a partition of Kafka", Inject: func(ctx context.Context) (Witness, error) {
 			failed := fail(kafka, cause)
 			defer kafka.RepairPartition()
-			if !sleep(ctx, p.Lasts) {
+			if !sleep.For(ctx, p.Lasts) {
 				return Witness{}, ctx.Err()
 			}
 			partition, n := failed.Failed()

@@ -13,6 +13,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -89,7 +90,7 @@ func (p *PauseWhileHeld) run(ctx context.Context) error {
 		} else if late++; late > tooLate*p.steps {
 			return fmt.Errorf("%d times a sender of %s had given up before the process was paused", late, p.target)
 		}
-		if !sleep(ctx, p.gap()) {
+		if !sleep.For(ctx, p.gap()) {
 			return ctx.Err()
 		}
 	}
@@ -144,7 +145,7 @@ func (p *PauseWhileHeld) pauseUntilDelivered(ctx context.Context, hold script.Ho
 	if err != nil {
 		return w, false, wait.Ended(ctx, fmt.Errorf("no other process delivered the email for %s, which the paused %s had claimed: %w", hold.Recipient, p.victim.Name(), err))
 	}
-	if !sleep(ctx, p.least-time.Since(began)) {
+	if !sleep.For(ctx, p.least-time.Since(began)) {
 		return w, false, ctx.Err()
 	}
 	return resumption{pid: pid, key: copied.Key, pausedFor: time.Since(began)}, true, nil

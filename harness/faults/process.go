@@ -8,6 +8,7 @@ import (
 
 	"mailproof/fakes/script"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 // Killed is a process that gets SIGKILL and is started again.
@@ -32,7 +33,7 @@ func Paused(p Pausable, lasts time.Duration) Outage {
 			if err := p.Pause(ctx); err != nil {
 				return Witness{}, err
 			}
-			waited := sleep(ctx, lasts)
+			waited := sleep.For(ctx, lasts)
 			if err := p.Resume(context.WithoutCancel(ctx)); err != nil {
 				return Witness{}, errors.Join(errNotRestored, err)
 			}

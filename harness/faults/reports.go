@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"mailproof/fakes/ledger"
+	"mailproof/internal/sleep"
 )
 
 // reportSecret is every provider's password or key. SendGrid's public key and Mailgun's signature derive from it.
@@ -44,7 +45,7 @@ func reportsArrive(s Site, p Params) Outage {
 		goesOn := func() bool {
 			return time.Since(began) < p.Lasts || len(keys) == 0 && time.Since(began) < p.Lasts+p.Wait
 		}
-		for goesOn() && sleep(ctx, 100*time.Millisecond) {
+		for goesOn() && sleep.For(ctx, 100*time.Millisecond) {
 			for _, a := range s.Mail.Ledger() {
 				if a.Stored && !a.Open() && strings.HasPrefix(a.Key, "ticket:") && !slices.Contains(keys, a.Key) {
 					s.Webhooks.repeat(nthReport(len(keys), a), 0)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"mailproof/internal/sleep"
 )
 
 // Rewind imitates a wrong reset of offsets (CASE-3). It kills a consumer, moves every group of
@@ -28,7 +30,7 @@ type rewound struct {
 func NewRewind(brokers []string, topic string, victim Process, after time.Duration) *Rewind {
 	r := &Rewind{brokers: brokers, topic: topic}
 	r.series = newSeries[rewound]("rewind", "topic "+topic, 1, func(ctx context.Context) error {
-		if !sleep(ctx, after) {
+		if !sleep.For(ctx, after) {
 			return ctx.Err()
 		}
 		return killAndRestart(ctx, victim, func() error { return r.rewind(context.WithoutCancel(ctx)) })
@@ -99,7 +101,7 @@ func awaitEmpty(ctx context.Context, admin *kadm.Client, group string) error {
 		if len(groups[group].Members) == 0 {
 			return nil
 		}
-		if !sleep(ctx, 200*time.Millisecond) {
+		if !sleep.For(ctx, 200*time.Millisecond) {
 			return fmt.Errorf("rewind: group %s still has members: %w", group, ctx.Err())
 		}
 	}

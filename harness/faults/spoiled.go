@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"mailproof/harness/faults/proxy"
+	"mailproof/internal/sleep"
 )
 
 // leavesWithin is how long a client may stay on a connection that cannot work. The connection stays
@@ -21,7 +22,7 @@ func spoils(how proxy.Spoilage) maker {
 			s.Proxies.RabbitMQ.Spoiling.Lock()
 			defer s.Proxies.RabbitMQ.Spoiling.Unlock()
 			spoiled := s.Proxies.RabbitMQ.Spoil(how)
-			sleep(ctx, p.Lasts)
+			sleep.For(ctx, p.Lasts)
 			within(ctx, p.Wait, func() bool { met, _ := spoiled.Met(); return met > 0 })
 			spoiled.Spare()
 			within(ctx, leavesWithin, func() bool { _, open := spoiled.Met(); return open == 0 })
@@ -34,7 +35,7 @@ func spoils(how proxy.Spoilage) maker {
 // within waits until done, and no longer than limit.
 func within(ctx context.Context, limit time.Duration, done func() bool) {
 	const poll = 100 * time.Millisecond
-	for end := time.Now().Add(limit); !done() && time.Now().Before(end) && sleep(ctx, poll); {
+	for end := time.Now().Add(limit); !done() && time.Now().Before(end) && sleep.For(ctx, poll); {
 		continue
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/faults/proxy"
 	"mailproof/harness/infra"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -143,7 +144,7 @@ func terminatedInStall(postgres, kafka *proxy.Proxy, p Stoppable) Outage {
 		// Kafka pauses first, so that the stall meets a new batch, and not one that is already queued.
 		if kafka != nil {
 			kafka.Stall(true)
-			sleep(ctx, drains)
+			sleep.For(ctx, drains)
 		}
 		before := postgres.Stalled()
 		postgres.StallDatabase(mailDatabase)
@@ -152,7 +153,7 @@ func terminatedInStall(postgres, kafka *proxy.Proxy, p Stoppable) Outage {
 		}
 		resume := func() { postgres.Stall(false) }
 		defer resume()
-		if !sleep(ctx, time.Second) || postgres.Stalled() == before {
+		if !sleep.For(ctx, time.Second) || postgres.Stalled() == before {
 			return Witness{}, ctx.Err()
 		}
 		defer time.AfterFunc(drains, resume).Stop()
@@ -188,7 +189,7 @@ func terminateWhileSending(ctx context.Context, server MailServer, p Stoppable, 
 	if err := p.Terminate(ctx); err != nil {
 		return holds, release, err
 	}
-	if !sleep(ctx, drains) {
+	if !sleep.For(ctx, drains) {
 		return holds, release, ctx.Err()
 	}
 	return holds, release, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"mailproof/harness/infra/kafka"
+	"mailproof/internal/sleep"
 )
 
 // mailTopicRecreated stops all writing until the old topic is read to its end, so that no event is deleted with it.
@@ -17,7 +18,7 @@ func mailTopicRecreated(s Site, _ Params) Outage {
 	return Outage{Target: "topic of the mail events", Inject: func(ctx context.Context) (Witness, error) {
 		s.Proxies.Kafka.FailAllPartitions(kerr.NotEnoughReplicas)
 		defer s.Proxies.Kafka.RepairPartition()
-		sleep(ctx, inFlight)
+		sleep.For(ctx, inFlight)
 		var ends map[int32]int64
 		read := false
 		within(ctx, noticedWithin, func() bool {

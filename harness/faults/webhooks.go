@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"mailproof/fakes/resendapi"
+	"mailproof/internal/sleep"
 )
 
 const routeHeader = "X-Webhook-Route" // sends a webhook to another route under /webhooks/
@@ -77,7 +78,7 @@ func (h *Webhooks) repeat(hook signedHook, delay time.Duration) {
 	h.waiting.Add(1)
 	h.repeats.Go(func() {
 		defer h.waiting.Add(-1)
-		for final := false; !final && sleep(h.ctx, delay); delay = time.Second {
+		for final := false; !final && sleep.For(h.ctx, delay); delay = time.Second {
 			_, final = h.post(hook.header, hook.body)
 		}
 	})

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"mailproof/internal/sleep"
 )
 
 // webhooksIrrelevant posts webhooks that must change nothing. It aims them at emails that the mail API has not stored, which
@@ -16,7 +18,7 @@ import (
 func webhooksIrrelevant(s Site, p Params) Outage {
 	return Outage{Target: "webhooks", Inject: func(ctx context.Context) (Witness, error) {
 		posted, aimed := 0, map[int64]bool{}
-		for end := time.Now().Add(p.Lasts); time.Now().Before(end) && sleep(ctx, 300*time.Millisecond); {
+		for end := time.Now().Add(p.Lasts); time.Now().Before(end) && sleep.For(ctx, 300*time.Millisecond); {
 			for _, a := range s.Mail.Ledger() {
 				if a.Open() || a.Key == "" || aimed[a.ID] || a.Stored && a.ID%50 != 0 {
 					continue

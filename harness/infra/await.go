@@ -6,6 +6,8 @@ import (
 	"net"
 	"strconv"
 	"time"
+
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -49,10 +51,8 @@ func Until(ctx context.Context, every time.Duration, ask func() (done bool, err 
 		if done {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, every) {
 			return errors.Join(err, ctx.Err())
-		case <-time.After(every):
 		}
 	}
 }

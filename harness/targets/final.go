@@ -22,6 +22,7 @@ import (
 	"mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/rabbitmq"
 	"mailproof/internal/overdue"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -129,10 +130,8 @@ func (p *Pipeline) idleQueues(ctx context.Context) ([]evidence.QueueState, error
 		if err != nil || asked > 2*quorumTick+time.Duration(countDeadLetters(qs))*deadLetterTime || p.showIdle(qs) {
 			return qs, err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, quorumTick/10) {
 			return qs, nil
-		case <-time.After(quorumTick / 10):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/percentile"
 )
 
 // Counts are the emails of bookings, by outcome. Marketing emails are counted separately, in Campaign.
@@ -105,8 +106,8 @@ func LatencyBetween(e *Evidence, from, to int64) Latency {
 // percentiles of sorted samples.
 func percentiles(samples []float64) Latency {
 	return Latency{
-		N: len(samples), P50: percentile(samples, 0.50), P95: percentile(samples, 0.95),
-		P99: percentile(samples, 0.99), Max: percentile(samples, 1),
+		N: len(samples), P50: latencyAt(samples, 0.50), P95: latencyAt(samples, 0.95),
+		P99: latencyAt(samples, 0.99), Max: latencyAt(samples, 1),
 	}
 }
 
@@ -123,15 +124,12 @@ func delay(m *Mail, o *evidence.Op) float64 {
 	return float64(first-o.Intended) / 1e6
 }
 
-// percentile is the smallest sample that at least the share p of all samples
-// does not exceed (nearest rank, no interpolation), -1 for +Inf, 0 without
-// samples.
-func percentile(sorted []float64, p float64) float64 {
+// latencyAt is a percentile as [Latency] holds it: -1 for +Inf, and 0 without samples.
+func latencyAt(sorted []float64, p float64) float64 {
 	if len(sorted) == 0 {
 		return 0
 	}
-	rank := max(int(math.Ceil(p*float64(len(sorted)))), 1)
-	v := sorted[rank-1]
+	v := percentile.Of(sorted, p)
 	if math.IsInf(v, 1) {
 		return -1
 	}

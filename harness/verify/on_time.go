@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/percentile"
 )
 
 const (
@@ -55,7 +56,7 @@ var onTime = rule{
 		}
 		checkWaits(e, "SMS, reminders and messages of other services", others, r)
 		for _, n := range slices.Sorted(maps.Keys(retries)) {
-			if w, ok := quantile(retries[n], 0.1); ok && w.lasted > e.shared(promptRetry, w) {
+			if w, ok := reachedBy(retries[n], 0.9); ok && w.lasted > e.shared(promptRetry, w) {
 				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "nine in ten of the %d emails that were due for attempt %s were claimed %s late or later; they spent that time in the queue",
 					len(retries[n]), n, w.lasted.Round(time.Millisecond))
 			}
@@ -64,7 +65,7 @@ var onTime = rule{
 }
 
 func checkWaits(e *Evidence, what string, waits []wait, r *report) {
-	if w, ok := quantile(waits, 0.95); ok && w.lasted > e.shared(ticketBound, w) {
+	if w, ok := reachedBy(waits, 0.05); ok && w.lasted > e.shared(ticketBound, w) {
 		r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d %s that no fault delays took %s or longer%s",
 			len(waits), what, w.lasted.Round(time.Millisecond), e.slowestHop(waits, ticketBound))
 	}
@@ -87,14 +88,13 @@ func (e *Evidence) shared(limit time.Duration, w wait) time.Duration {
 	return limit * time.Duration(1+beside)
 }
 
-// quantile returns the wait that the share p of all does not exceed; ok is false
-// for too few.
-func quantile(waits []wait, p float64) (w wait, ok bool) {
+// reachedBy returns the longest wait that a share of all reaches; ok is false for too few.
+func reachedBy(waits []wait, share float64) (w wait, ok bool) {
 	if len(waits) < leastWaits {
 		return wait{}, false
 	}
 	slices.SortFunc(waits, func(a, b wait) int { return cmp.Compare(a.lasted, b.lasted) })
-	return waits[int(p*float64(len(waits)))], true
+	return percentile.FromTop(waits, share), true
 }
 
 // ticketTime returns the time from the acknowledged confirmation to the first claim. If the

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/percentile"
 )
 
 // Excuses. An email may be sent again, given up or left UNKNOWN only for a cause
@@ -402,7 +403,7 @@ func (e *Evidence) timeToRecord() int64 {
 		return most
 	}
 	slices.Sort(took)
-	return min(max(recordTimes*took[len(took)*99/100], least), most)
+	return min(max(recordTimes*percentile.FromTop(took, 0.01), least), most)
 }
 
 // workerAffected reports a fault in [from, to] that can keep a worker from finishing

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
@@ -184,16 +183,6 @@ func (e *effect) note(harm evidence.Harm, w faults.Witness, err error) error {
 		e.silence = w.Silence
 	}
 	return err
-}
-
-// wait waits for d and reports whether ctx is still alive.
-func wait(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // addressed returns attempts with the recipients that the mail server has read.

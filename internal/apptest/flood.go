@@ -10,6 +10,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -109,7 +110,7 @@ func (t *trial) timeOrders(ctx context.Context, first, last int, limit time.Dura
 // await reports whether something has become so in time.
 func (t *trial) await(ctx context.Context, limit time.Duration, so func() bool) bool {
 	for end := time.Now().Add(limit); !so(); {
-		if time.Now().After(end) || t.flooded() || !wait(ctx, glance) {
+		if time.Now().After(end) || t.flooded() || !sleep.For(ctx, glance) {
 			return false
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/fixture"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 	"mailproof/internal/testwait"
 	"mailproof/reports"
 )
@@ -82,7 +83,7 @@ func (l *losing) do(ctx context.Context, t task, _ func(string)) outcome {
 	l.beside[t.Fault] = append(l.beside[t.Fault], l.running)
 	l.running++
 	l.mu.Unlock()
-	wait(ctx, time.Minute+tick/2)
+	sleep.For(ctx, time.Minute+tick/2)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.running--

@@ -17,6 +17,7 @@ import (
 
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/sleep"
 	"mailproof/reports"
 )
 
@@ -36,7 +37,7 @@ func (r pretendedRunner) do(ctx context.Context, t task, progress func(string)) 
 	progress("pretends")
 	r.running.Add(1)
 	defer r.running.Add(-1)
-	if !wait(ctx, time.Minute+tick/2) {
+	if !sleep.For(ctx, time.Minute+tick/2) {
 		return outcome{err: ctx.Err()}
 	}
 	if r.beside && t.Fault == r.failing {

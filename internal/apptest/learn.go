@@ -18,6 +18,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 	"mailproof/internal/snapshot"
 )
 
@@ -226,7 +227,7 @@ func unlessClash(ctx context.Context, dir string, run func(context.Context) (*fa
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		for wait(ctx, time.Second) {
+		for sleep.For(ctx, time.Second) {
 			if clashIn(dir) {
 				cancel(errClash)
 			}

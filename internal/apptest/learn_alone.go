@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -61,7 +62,7 @@ func (t *tester) runSingleOrder(ctx context.Context, f *Fault) Record {
 func (t *trial) orderAlone(ctx context.Context, f *Fault) (err error) {
 	first, m := t.tester.learned.Runs[0], t.tester.model
 	if i := slices.IndexFunc(first.Orders, func(o record.Order) bool { return o.Failed == "" }); i > 0 {
-		wait(ctx, 2*facts.Since(first.Orders[i].From, first.Began)) // the application takes orders only after a while
+		sleep.For(ctx, 2*facts.Since(first.Orders[i].From, first.Began)) // the application takes orders only after a while
 	}
 	limited, cancel := context.WithTimeout(ctx, t.tester.withinOrStart())
 	defer cancel()

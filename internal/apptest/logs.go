@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -46,7 +47,7 @@ func (t *trial) followLogs(ctx context.Context) (stop func() []record.Output) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for f.look(t, false); wait(ctx, glance); {
+		for f.look(t, false); sleep.For(ctx, glance); {
 			f.look(t, false)
 		}
 	}()

@@ -19,6 +19,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -100,7 +101,7 @@ func (t *trial) openUntilSure(ctx context.Context, r *facts.Record, due [][]row,
 			tries++
 		}
 		due = facts.Filter(t.tester.model.ToOpen(now, tries), func(copies []row) bool { return wanted(copies[0]) })
-		if len(due) == 0 || t.opener.hung >= mostHung || !wait(ctx, time.Second) {
+		if len(due) == 0 || t.opener.hung >= mostHung || !sleep.For(ctx, time.Second) {
 			return context.Cause(ctx)
 		}
 	}
@@ -251,7 +252,7 @@ func (t *trial) probe(ctx context.Context, probes []facts.Probe) error {
 				}
 			}
 		}
-		if !wait(ctx, max(pause, p.Age-age)) {
+		if !sleep.For(ctx, max(pause, p.Age-age)) {
 			break
 		}
 		if err := t.openEach(ctx, [][]row{{a}}); err != nil {

@@ -16,6 +16,8 @@ import (
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
+	"mailproof/internal/textfile"
 )
 
 const (
@@ -79,7 +81,7 @@ func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 				cut(errCutOff)
 			} else if t.how != learning {
 				go func() {
-					if wait(ordering, limit) && wait(ordering, t.untilHangsShow()) {
+					if sleep.For(ordering, limit) && sleep.For(ordering, t.untilHangsShow()) {
 						cut(errCutOff)
 					}
 				}()
@@ -114,7 +116,7 @@ func (t *trial) untilHangsShow() (left time.Duration) {
 
 // makeDue moves the clock for an application that sends nothing before that: the fault waits for its emails.
 func (t *trial) makeDue(ctx context.Context) error {
-	if !wait(ctx, t.tester.File.Quiet) || slices.ContainsFunc(t.snapshot().Rows, func(a row) bool { return t.tester.model.IsCustomer(facts.RecipientOf(a)) }) {
+	if !sleep.For(ctx, t.tester.File.Quiet) || slices.ContainsFunc(t.snapshot().Rows, func(a row) bool { return t.tester.model.IsCustomer(facts.RecipientOf(a)) }) {
 		return nil
 	}
 	if err := t.readExpect(ctx); err != nil {
@@ -177,7 +179,7 @@ func (t *trial) placeOrders(ctx context.Context) error {
 				if t.givesUpOrders() {
 					return nil
 				}
-				wait(ctx, breather)
+				sleep.For(ctx, breather)
 			}
 		}
 	}
@@ -223,7 +225,7 @@ func (t *trial) readExpect(ctx context.Context) error {
 	defer cancel()
 	out, err := t.LoggedOutput(limited, "expect", t.tester.File.Expect)
 	first := t.snapshot().Listed == nil
-	for err != nil && first && t.how != learning && wait(limited, time.Second) { // the process that it asks may have been killed
+	for err != nil && first && t.how != learning && sleep.For(limited, time.Second) { // the process that it asks may have been killed
 		out, err = t.LoggedOutput(limited, "expect", t.tester.File.Expect)
 	}
 	switch {
@@ -239,7 +241,7 @@ func (t *trial) readExpect(ctx context.Context) error {
 // put a tab or a bar between the two.
 func linesOf(out string) []record.Line {
 	lines := []record.Line{}
-	for line := range strings.Lines(strings.TrimPrefix(out, "\ufeff")) {
+	for line := range strings.Lines(string(textfile.Decode([]byte(out)))) {
 		recipient, name := strings.TrimSpace(line), ""
 		if at := strings.IndexAny(recipient, " \t|"); at >= 0 {
 			recipient, name = recipient[:at], strings.TrimPrefix(strings.TrimSpace(recipient[at:]), "|")

@@ -15,6 +15,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 )
 
 // The faults in which customers order twice.
@@ -150,7 +151,7 @@ func (t *trial) repeatLater(ctx context.Context, plan []record.Repeat) error {
 	plan = slices.DeleteFunc(plan, unserved)
 	for _, when := range []record.Occasion{record.AfterEmail, record.AfterRestart} {
 		due := slices.DeleteFunc(slices.Clone(plan), func(p record.Repeat) bool { return p.When != when })
-		if len(due) == 0 || !wait(ctx, jobEnds) {
+		if len(due) == 0 || !sleep.For(ctx, jobEnds) {
 			continue
 		}
 		if when == record.AfterRestart {
@@ -210,7 +211,7 @@ func (t *trial) retryFailed(ctx context.Context) error {
 	if err := t.openBeforeRepeat(ctx, failed()); err != nil {
 		return err
 	}
-	for round := 0; round < mostRetries && len(failed()) > 0 && wait(ctx, breather<<round); round++ {
+	for round := 0; round < mostRetries && len(failed()) > 0 && sleep.For(ctx, breather<<round); round++ {
 		for _, address := range failed() {
 			if t.answers(ctx) {
 				t.placeAgain(ctx, record.Repeat{Order: record.Order{Email: address}, When: record.AfterFailure})
@@ -247,7 +248,7 @@ func (t *trial) noteUnlisted(ctx context.Context, failed []string) {
 
 // passDelay makes the latest orders due, in an application that sends only when its clock is moved.
 func (t *trial) passDelay(ctx context.Context) error {
-	if t.tester.model.Delay == 0 || !wait(ctx, t.tester.File.Quiet) {
+	if t.tester.model.Delay == 0 || !sleep.For(ctx, t.tester.File.Quiet) {
 		return nil
 	}
 	if err := t.readExpect(ctx); err != nil {

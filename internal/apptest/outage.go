@@ -13,6 +13,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 )
 
 // defaultOutage is for a file that sets none.
@@ -146,7 +147,7 @@ func (t *trial) awaitAttempt(ctx context.Context, o *record.Outage, timeout time
 	for seen, pauses := 0, 0; seen < failed() && pauses < maxRoundPauses; pauses++ {
 		var held time.Duration
 		seen, held = t.failedConnections()
-		wait(ctx, held+roundPause)
+		sleep.For(ctx, held+roundPause)
 	}
 	o.Rounds++
 	o.Attempts = failed()

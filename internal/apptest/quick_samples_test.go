@@ -15,6 +15,7 @@ import (
 
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/sleep"
 )
 
 // replayed is a runner that takes as long as the saved run of a fault did, or else as long as its runs usually do.
@@ -28,7 +29,7 @@ func (r replayed) do(ctx context.Context, t task, _ func(string)) outcome {
 	if at := slices.IndexFunc(r.saved, func(saved Record) bool { return saved.Fault == t.Fault }); at >= 0 {
 		seconds = r.saved[at].Seconds
 	}
-	if !wait(ctx, toDuration(seconds)) {
+	if !sleep.For(ctx, toDuration(seconds)) {
 		return outcome{err: ctx.Err()}
 	}
 	return outcome{Record: Record{Format: 1, Fault: t.Fault, Witness: "replayed"}}

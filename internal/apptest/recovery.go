@@ -13,6 +13,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -62,7 +63,7 @@ func (t *trial) awaitFault(ctx context.Context) {
 		return touched || t.run.witness != "" || t.run.skipped != nil
 	}
 	for !closed(t.recovery.repaired) {
-		if t.undisturbed() || !wait(ctx, glance) {
+		if t.undisturbed() || !sleep.For(ctx, glance) {
 			return
 		}
 	}
@@ -130,7 +131,7 @@ func (t *trial) recover(ctx context.Context, lift func()) {
 				pause = file.Within - lasted
 			}
 			t.tester.Progress("orders have failed for " + judge.About(lasted) + " after the fault")
-			wait(ctx, pause)
+			sleep.For(ctx, pause)
 			pause = min(2*pause, maxOrderPause)
 		}
 		t.awaitReady(ctx, failed)

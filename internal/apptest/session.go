@@ -15,6 +15,7 @@ import (
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 	"mailproof/reports"
 )
 
@@ -89,7 +90,7 @@ func (s *Session) watchLoad() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	go func() {
-		for wait(ctx, tick) {
+		for sleep.For(ctx, tick) {
 			now := s.schedule.load()
 			s.mu.Lock()
 			count(s.running, now)

@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/sleep"
 )
 
 // glance is the time between two looks at a run.
@@ -33,7 +34,7 @@ func (t *trial) settle(ctx context.Context) error {
 		watched int64 // since when the activity of the processes is noted
 		failed  error // how pending did the last time: the process that it asks may have been killed
 	)
-	for wait(ctx, glance) {
+	for sleep.For(ctx, glance) {
 		if now := [2]any{t.SMTP.Totals(), t.Resend.Totals()}; totals != now || seen.Busy {
 			totals, seen = now, t.view()
 		}

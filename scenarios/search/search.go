@@ -13,7 +13,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
-	"mailproof/loadgen"
+	"mailproof/internal/sleep"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -241,7 +241,7 @@ func (s *Search) awaitTurn(ctx context.Context) {
 	wait := max(0, time.Until(s.nextStart))
 	s.nextStart = time.Now().Add(wait + s.Apart)
 	s.mu.Unlock()
-	loadgen.Wait(ctx, wait)
+	sleep.For(ctx, wait)
 }
 
 // assurance is the check that a run can prove something.

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"mailproof/internal/sleep"
 	"mailproof/system/contract"
 	"mailproof/system/failpoint"
 	"mailproof/system/kafka"
@@ -82,10 +83,8 @@ func (m *MailEvents) WatchLag(ctx context.Context) {
 	defer lag.Close()
 	for {
 		m.askLag(ctx, &lag)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, lagEvery) {
 			return
-		case <-time.After(lagEvery):
 		}
 	}
 }

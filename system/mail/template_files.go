@@ -1,7 +1,6 @@
 package mail
 
 import (
-	"bytes"
 	"embed"
 	"errors"
 	"fmt"
@@ -13,8 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"mailproof/internal/textfile"
 )
 
 //go:embed templates
@@ -106,11 +104,7 @@ var fileLineEnds = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n")
 
 // decodeText reads UTF-8, and UTF-16 with a byte order mark. An error begins with the number of the line.
 func decodeText(raw []byte) (string, error) {
-	raw, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), bytes.TrimPrefix(raw, []byte("\ufeff")))
-	if err != nil {
-		return "", fmt.Errorf("1: %w", err)
-	}
-	text := strings.TrimSuffix(fileLineEnds.Replace(string(raw)), "\x1a") // DOS ends a file with Ctrl-Z
+	text := strings.TrimSuffix(fileLineEnds.Replace(string(textfile.Decode(raw))), "\x1a") // DOS ends a file with Ctrl-Z
 	for i, l := range strings.Split(text, "\n") {
 		if !utf8.ValidString(l) || strings.Contains(l, "\x00") {
 			return "", fmt.Errorf("%d: is not UTF-8; save the file as UTF-8", i+1)

@@ -18,6 +18,8 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"time"
+
+	"mailproof/internal/sleep"
 )
 
 // Backoff is how the waits grow: First, doubled each time, up to Max.
@@ -121,14 +123,8 @@ func (r Retrier) once(ctx context.Context, f func(context.Context) error) error 
 // must not fill the log.
 func LogWorthy(n int) bool { return n&(n-1) == 0 }
 
-// Sleep waits for d or until ctx ends.
+// Sleep is [sleep.For] for callers that return the error of ctx.
 func Sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
+	sleep.For(ctx, d)
+	return ctx.Err()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 type Config struct {
@@ -161,10 +162,8 @@ func (c *Collector) run(ctx context.Context) {
 			return
 		}
 		c.count(func(s *Stats) { s.Reconnects++ })
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, retryEvery) {
 			return
-		case <-time.After(retryEvery):
 		}
 	}
 }
@@ -358,10 +357,8 @@ func (c *Collector) retry(ctx context.Context, what string, f func(context.Conte
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, retryEvery) {
 			return fmt.Errorf("%s: %w (last error: %w)", what, context.Cause(ctx), err)
-		case <-time.After(retryEvery):
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"io"
 	"regexp"
 	"time"
+
+	"mailproof/internal/sleep"
 )
 
 const (
@@ -44,10 +46,8 @@ func WaitForLocks(ctx context.Context, out io.Writer, run func(io.Writer) error)
 			announced = attempt.lock
 			_, _ = fmt.Fprintf(out, "Waiting up to %.0f s for the lock %s\n", time.Until(deadline).Seconds(), announced)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, retryInterval) {
 			return errors.Join(context.Cause(ctx), err)
-		case <-time.After(retryInterval):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 // arrivesWithin is how long an operator waits for emails. Another fault may keep them from their customers.
@@ -20,7 +21,7 @@ type stored struct{ key, recipient string }
 func (p *Person) arrived(ctx context.Context, n int, state string) (all []stored) {
 	ctx, cancel := context.WithTimeout(ctx, arrivesWithin)
 	defer cancel()
-	for len(all) < n && sleep(ctx, 4*pause) {
+	for len(all) < n && sleep.For(ctx, 4*pause) {
 		for _, a := range p.Ledger() {
 			if one := (stored{a.Key, a.Recipient}); a.Stored && strings.HasPrefix(a.Recipient, p.ID) && !slices.Contains(all, one) {
 				if is, _ := p.Desk.State(ctx, a.Key); is == state { // after an error it is read again

@@ -20,6 +20,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/internal/sleep"
 )
 
 // Person does one thing after the other.
@@ -119,7 +120,7 @@ func (p *Person) expect(ctx context.Context, s step, want wish, effects ...evide
 		if right || a.final() || time.Now().After(end) {
 			break
 		}
-		if !sleep(ctx, pause) {
+		if !sleep.For(ctx, pause) {
 			return a, false
 		}
 	}
@@ -131,15 +132,6 @@ func (p *Person) expect(ctx context.Context, s step, want wish, effects ...evide
 	}
 	p.Record(o.Record())
 	return a, right
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // command is one of the service that sends.

@@ -21,6 +21,7 @@ import (
 
 	"mailproof/harness/internal/wire"
 	"mailproof/harness/targets/application/internal/standin"
+	"mailproof/internal/sleep"
 )
 
 // server is the container of a database or a queue in a watched system.
@@ -137,9 +138,7 @@ func (v server) startProxies(ctx context.Context) (string, error) {
 			return !slices.ContainsFunc(v.ports, func(port uint16) bool { return !opened[port] })
 		})
 		for ctx.Err() == nil { // a port that opens later than in the first run
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Second):
+			if sleep.For(ctx, time.Second) {
 				open()
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"mailproof/internal/textfile"
 )
 
 // Draft looks at the application in dir and writes the file that fits it best, with comments. What
@@ -110,7 +112,7 @@ func (d *draft) read(name string) string {
 		return ""
 	}
 	data, _ := fs.ReadFile(d.files, name)
-	text := utf8Of(data)
+	text := string(textfile.Decode(data))
 	if strings.ContainsRune(text, 0) {
 		return ""
 	}

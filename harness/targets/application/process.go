@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"mailproof/harness/infra/guardian"
+	"mailproof/internal/sleep"
 )
 
 // Process is one program or container of a system, through all its lives: it is started again
@@ -95,10 +96,8 @@ func (p *Process) awaitReady(ctx context.Context) error {
 		} else if ends > 0 && p.system.portInUse() != "" {
 			return fmt.Errorf("process %s (%s) cannot listen on its port\n%s", p.name, p.Run, p.current().LogTail())
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, poll) {
 			return fmt.Errorf("process %s (%s) does not respond at %s: %w\n%s", p.name, p.Run, p.Ready, context.Cause(ctx), p.current().LogTail())
-		case <-time.After(poll):
 		}
 	}
 	return nil
@@ -157,10 +156,8 @@ func (p *Process) supervise() {
 		} else if !life.Killed() && p.once {
 			return
 		}
-		select {
-		case <-p.halted.Done():
+		if !sleep.For(p.halted, p.Again) {
 			return
-		case <-time.After(p.Again):
 		}
 		p.starting.Lock()
 		err := p.launch(p.halted)

@@ -1,8 +1,6 @@
 package application
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -12,10 +10,11 @@ import (
 	"sort"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"mailproof/internal/textfile"
 )
 
 // mostFileBytes limits mailproof.yaml.
@@ -53,7 +52,7 @@ func at(line int, format string, args ...any) error {
 
 // parse returns the only document of a YAML text, nil if there is none.
 func parse(data []byte) (*yaml.Node, error) {
-	lines := strings.SplitAfter(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(utf8Of(data)), "\n")
+	lines := strings.SplitAfter(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(textfile.Decode(data))), "\n")
 	for i, line := range lines {
 		if !utf8.ValidString(line) || strings.ContainsFunc(line, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }) {
 			return nil, at(i+1, "this is not text in UTF-8: save the file in that encoding")
@@ -82,20 +81,6 @@ func blanked(line, indent string) string {
 		}
 		return ' '
 	}, indent) + line[len(indent):]
-}
-
-// utf8Of reads a byte-order mark. Windows PowerShell writes UTF-16.
-func utf8Of(data []byte) string {
-	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
-		if rest, ok := bytes.CutPrefix(data, []byte(mark)); ok {
-			units := make([]uint16, len(rest)/2)
-			for i := range units {
-				units[i] = order.Uint16(rest[2*i:])
-			}
-			return string(utf16.Decode(units))
-		}
-	}
-	return strings.TrimLeft(string(data), "\ufeff")
 }
 
 func documentsOf(text string) (documents []*yaml.Node, err error) {

@@ -12,11 +12,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"mailproof/harness/infra"
 	"mailproof/harness/internal/wire"
 	"mailproof/internal/joblog"
+	"mailproof/internal/sleep"
 )
 
 // Service is a database or a queue of a watched system.
@@ -161,10 +161,8 @@ func (s *System) AwaitReady(ctx context.Context) error {
 // await returns when it is so.
 func await(ctx context.Context, so func() bool) error {
 	for !so() {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, poll) {
 			return ctx.Err()
-		case <-time.After(poll):
 		}
 	}
 	return nil

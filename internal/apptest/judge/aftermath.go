@@ -8,6 +8,7 @@ import (
 
 	"mailproof/fakes/ledger"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/plural"
 )
 
 // maxStatements limits those that are shown, of the failed ones and of the others.
@@ -47,7 +48,7 @@ func describeAftermath(r *facts.Run, recipient string, next facts.Aftermath) (li
 		lines = append(lines, fmt.Sprintf("%s failed%s: %s (%s)", name(s), howOften(r, s.Count, s.From, s.To), s.Error, s.SQL))
 	}
 	for _, s := range next.Deleted[:min(len(next.Deleted), maxStatements)] {
-		lines = append(lines, fmt.Sprintf("%s removed %d %s (%s)", name(s), s.Rows, either(s.Rows == 1, "row", "rows"), s.SQL))
+		lines = append(lines, fmt.Sprintf("%s removed %s (%s)", name(s), plural.Count(int(s.Rows), "row"), s.SQL))
 	}
 	return lines
 }
@@ -67,7 +68,7 @@ func describeWrites(r *facts.Run, f finding, window facts.Window) (lines []strin
 	}
 	near := facts.Filter(r.WritesNear(o.Email), func(w facts.Write) bool { return w.From < window.Until })
 	for _, w := range near[:min(len(near), maxWrites)] {
-		text := fmt.Sprintf("%.2f s after the order began, %s changed %d %s", w.After.Seconds(), w.Name, w.Rows, either(w.Rows == 1, "row", "rows"))
+		text := fmt.Sprintf("%.2f s after the order began, %s changed %s", w.After.Seconds(), w.Name, plural.Count(int(w.Rows), "row"))
 		if facts.Names(w.Statement, o.Email) {
 			text += ", with this customer's address"
 		} else if !facts.IsInsert(w.Statement) {
@@ -112,7 +113,7 @@ func describeConduct(r *facts.Run, f finding, w facts.Window) []string {
 	return facts.Map(conduct, func(c facts.Conduct) string {
 		sent := facts.Filter(c.Attempts, func(a facts.Attempt) bool { return a.Stored })
 		if recipients := union(nil, facts.Map(sent, facts.RecipientOf)...); len(recipients) > 0 {
-			return fmt.Sprintf("%s went on %s, and sent email to %s%s", c.Process, when, quantity(len(recipients), "recipient"), until)
+			return fmt.Sprintf("%s went on %s, and sent email to %s%s", c.Process, when, plural.Count(len(recipients), "recipient"), until)
 		}
 		if n := max(c.Connections, len(c.Attempts)); n > 0 {
 			return fmt.Sprintf("%s went on trying the mail server, and sent nothing%s (attempts or connections: %d)", c.Process, until, n)

@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/plural"
 )
 
 // toleratedCopy is a duplicate that counts as unavoidable, although no reply was lost and its sender did not end.
@@ -34,7 +35,7 @@ func (j *judgement) toleratedNotes() (notes []string) {
 		}
 		seen := union(nil, facts.Map(group, func(c toleratedCopy) string { return c.seen })...)
 		notes = append(notes, fmt.Sprintf("No lost reply of the mail server and no dead sender explains %s. %s sent again %s. %s",
-			quantity(len(group), "tolerated duplicate"), either(len(group) == 1, "The email was", "Emails were"), someOf(seen, "; "), usual))
+			plural.Count(len(group), "tolerated duplicate"), either(len(group) == 1, "The email was", "Emails were"), someOf(seen, "; "), usual))
 	}
 	return notes
 }

@@ -7,6 +7,7 @@ import (
 
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/percentile"
 	"mailproof/reports"
 )
 
@@ -23,7 +24,7 @@ func p95(all []facts.Timing, of func(facts.Timing) time.Duration) time.Duration 
 		times[i] = of(t)
 	}
 	slices.Sort(times)
-	return times[(95*len(times)+99)/100-1]
+	return percentile.Of(times, 0.95)
 }
 
 func took(t facts.Timing) time.Duration { return t.Took }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/plural"
 	"mailproof/reports"
 )
 
@@ -73,5 +74,5 @@ func (j *judgement) describeHangs() string {
 	if n == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d %s not ended long after the fault, and %s killed", n, either(n == 1, "order had", "orders had"), either(n == 1, "was", "were"))
+	return fmt.Sprintf("%s had not ended long after the fault, and %s killed", plural.Count(n, "order"), plural.Word(n, "was", "were"))
 }

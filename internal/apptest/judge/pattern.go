@@ -9,6 +9,7 @@ import (
 
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/record"
+	"mailproof/internal/plural"
 )
 
 // patternOf counts what the emails of one finding have in common, and compares them with others. It names no cause.
@@ -76,7 +77,7 @@ func (j *judgement) uncounted(found []finding) string {
 	if n == 0 || found[0].class != avoidable {
 		return ""
 	}
-	return fmt.Sprintf("This leaves out %s.", quantity(n, "unavoidable duplicate"))
+	return fmt.Sprintf("This leaves out %s.", plural.Count(n, "unavoidable duplicate"))
 }
 
 // copyPattern counts, over the emails that came more than once, how each copy followed the one before.

@@ -9,6 +9,7 @@ import (
 
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/facts"
+	"mailproof/internal/plural"
 	"mailproof/reports"
 )
 
@@ -291,4 +292,4 @@ func mailOf(r *facts.Run, what, recipient, name string, c cause, attempts []fact
 }
 
 // Emails is a count with its noun.
-func Emails(n int) string { return quantity(n, "email") }
+func Emails(n int) string { return plural.Count(n, "email") }

@@ -6,6 +6,7 @@ import (
 
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/traits"
+	"mailproof/internal/plural"
 )
 
 // symptom is what the customers saw. Its texts are fixed, so no evidence of a run can contradict them.
@@ -46,19 +47,12 @@ func title(r *facts.Run, found []finding) string {
 	case slices.ContainsFunc(found, isSampled):
 		what = fmt.Sprintf(s.text, "at least "+Emails(sum(found, anyFinding)))
 	case s.noun != "":
-		what = fmt.Sprintf(s.text, quantity(sum(found, anyFinding), s.noun))
+		what = fmt.Sprintf(s.text, plural.Count(sum(found, anyFinding), s.noun))
 	}
 	return triggerOf(r, found) + ", " + what + "."
 }
 
 func anyFinding(finding) bool { return true }
-
-func quantity(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
 
 // describeCopies counts customers if each email has one of its own, and otherwise emails.
 func describeCopies(r *facts.Run, found []finding) string {
@@ -76,7 +70,7 @@ func describeCopies(r *facts.Run, found []finding) string {
 	}
 	text := fmt.Sprintf("%s arrived %s times", Emails(len(found)), number)
 	if len(customers) == len(found) {
-		text = fmt.Sprintf("%s got %s copies", quantity(len(found), "customer"), number)
+		text = fmt.Sprintf("%s got %s copies", plural.Count(len(found), "customer"), number)
 	}
 	if len(found) > 1 {
 		text += " each"

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/internal/textfile"
 )
 
 // Schedule is the faults of one run of a search. Its chains take place one after the other.
@@ -69,7 +70,7 @@ func LoadSchedule(path string) (s Schedule, err error) {
 	defer func() { _ = file.Close() }()
 	body, err := io.ReadAll(io.LimitReader(file, mostScheduleBytes+1))
 	if err == nil {
-		err = s.decode(bytes.TrimPrefix(body, []byte("\ufeff")))
+		err = s.decode(body)
 	}
 	if err != nil {
 		return s, fmt.Errorf("schedule %s: %w", path, err)
@@ -78,13 +79,15 @@ func LoadSchedule(path string) (s Schedule, err error) {
 }
 
 func (s *Schedule) decode(body []byte) error {
+	if len(body) > mostScheduleBytes {
+		return fmt.Errorf("it is larger than the limit of %d MiB", mostScheduleBytes>>20)
+	}
+	body = textfile.Decode(body)
 	var head struct {
 		Format  int
 		Variant string
 	}
 	switch err := json.Unmarshal(body, &head); {
-	case len(body) > mostScheduleBytes:
-		return fmt.Errorf("it is larger than the limit of %d MiB", mostScheduleBytes>>20)
 	case err != nil:
 		return fmt.Errorf("this is no schedule in JSON and UTF-8: %w", err)
 	case head.Variant != "":

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/system/internal/words"
+	"mailproof/internal/plural"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/offsets"
 	"mailproof/system/observe"
@@ -85,7 +85,7 @@ func printOffsets(out io.Writer, g offsets.Group, partitions []observe.Partition
 		fmt.Fprintf(w, "%d\t%d\t%s\t%d\t%d\n", p.Partition, p.Start, committed, p.End, p.Lag)
 		lag += p.Lag
 	}
-	fmt.Fprintf(w, "group %s of topic %s: %s, %s behind\n", g.Group, g.Topic, words.Count(members, "member"), words.Count(int(lag), "event"))
+	fmt.Fprintf(w, "group %s of topic %s: %s, %s behind\n", g.Group, g.Topic, plural.Count(members, "member"), plural.Count(int(lag), "event"))
 	for _, p := range partitions {
 		if 0 <= p.Committed && p.Committed < p.Start {
 			fmt.Fprintf(w, "partition %d: Kafka deleted the events at offsets %d to %d unread; re-emit them: docs/runbooks/README.md#eventsdeleted\n",

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/internal/plural"
 	"mailproof/system/internal/words"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/terminal"
@@ -166,7 +167,7 @@ func printMails(out io.Writer, mails []dlq.Mail, asJSON bool) error {
 	for _, m := range mails {
 		terminal.Row(w, m.DedupeKey, m.Recipient, m.Attempts, m.Changed.UTC().Format(time.RFC3339), short(m.Error))
 	}
-	fmt.Fprintln(w, words.Count(len(mails), "dead email"))
+	fmt.Fprintln(w, plural.Count(len(mails), "dead email"))
 	if err := w.Flush(); err != nil {
 		return fmt.Errorf("print: %w", err)
 	}

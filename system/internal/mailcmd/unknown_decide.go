@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/internal/plural"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/words"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/dlq"
 )
@@ -128,7 +128,7 @@ func (p Program) decideMany(ctx context.Context, o dlq.Operator, decide decision
 		err = errors.Join(err, endAlerts(ctx, o))
 	}
 	if n := len(result.NotFound); n > 0 {
-		err = errors.Join(err, fmt.Errorf("found no email for %s, such as %q: a line must hold only a KEY of unknown list", words.Count(n, "key"), short(result.NotFound[0].Key)))
+		err = errors.Join(err, fmt.Errorf("found no email for %s, such as %q: a line must hold only a KEY of unknown list", plural.Count(n, "key"), short(result.NotFound[0].Key)))
 	}
 	return err
 }

@@ -9,8 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"mailproof/internal/textfile"
 )
 
 // maxFileMiB holds about 100,000 entries of "unknown list --json".
@@ -38,8 +37,7 @@ func readMailFile(name string, stdin io.Reader) ([]namedMail, error) {
 // readMails reads one key per line, or entries of "unknown list --json", in arrays or one after the other.
 // It drops repetitions.
 func readMails(in io.Reader) ([]namedMail, error) {
-	decoded := transform.NewReader(in, unicode.BOMOverride(transform.Nop))
-	raw, err := io.ReadAll(io.LimitReader(decoded, maxFileMiB<<20+1))
+	raw, err := io.ReadAll(io.LimitReader(textfile.UTF8(in), maxFileMiB<<20+1))
 	text := strings.TrimSpace(string(raw))
 	switch {
 	case err != nil:

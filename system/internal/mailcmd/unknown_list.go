@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/internal/plural"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/failover"
-	"mailproof/system/internal/words"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/terminal"
 )
@@ -38,7 +38,7 @@ func (p Program) listUnknownCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				total := words.Count(len(mails), "unknown email")
+				total := plural.Count(len(mails), "unknown email")
 				if more {
 					total += " shown, and there are more: raise --limit"
 				}

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/internal/plural"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/sendings"
 	"mailproof/system/internal/smscap"
-	"mailproof/system/internal/words"
 	"mailproof/system/notify/dlq"
 	"mailproof/system/notify/webhook"
 )
@@ -199,7 +199,7 @@ func (m Facts) whyGivenUp() string {
 	case m.Attempts[n-1].Outcome == rejected:
 		return "It was given up, because it was rejected for good."
 	}
-	return "It was given up, because it has used up its " + words.Count(m.Row.Attempts, "attempt") + "."
+	return "It was given up, because it has used up its " + plural.Count(m.Row.Attempts, "attempt") + "."
 }
 
 // Copies says whether the recipient may have a sent message twice. It is "" if there is no cause to ask.
@@ -208,7 +208,7 @@ func Copies(r delivery.Row, policy delivery.Policy) string {
 	if r.Status != delivery.Sent || unconfirmed < 1 || r.Attempts <= 1 {
 		return ""
 	}
-	cause := "no reply was recorded for " + words.Count(unconfirmed, "earlier attempt")
+	cause := "no reply was recorded for " + plural.Count(unconfirmed, "earlier attempt")
 	if policy == delivery.Idempotent {
 		return "They should have it only once: " + cause + ", but under the policy idempotent the provider drops a second copy."
 	}
@@ -219,11 +219,11 @@ func Copies(r delivery.Row, policy delivery.Policy) string {
 func Span(d time.Duration) string {
 	switch {
 	case d < time.Minute:
-		return words.Count(int(d.Seconds()), "second")
+		return plural.Count(int(d.Seconds()), "second")
 	case d < 2*time.Hour:
-		return words.Count(int(d.Minutes()), "minute")
+		return plural.Count(int(d.Minutes()), "minute")
 	case d < 48*time.Hour:
-		return words.Count(int(d.Hours()), "hour")
+		return plural.Count(int(d.Hours()), "hour")
 	}
-	return words.Count(int(d.Hours()/24), "day")
+	return plural.Count(int(d.Hours()/24), "day")
 }

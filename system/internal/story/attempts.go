@@ -10,9 +10,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"mailproof/internal/plural"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/failover"
-	"mailproof/system/internal/words"
 	"mailproof/system/mail"
 )
 
@@ -83,7 +83,7 @@ func (m Facts) Steps() []Step {
 	told := 0 // the attempts that count, as far as the steps cover them
 	for _, a := range m.Attempts {
 		if omitted := a.Position - previous.Position - 1; omitted > 0 {
-			steps = append(steps, Step{At: previous.EndedAt, Text: "Not kept: " + words.Count(omitted, "more failed attempt") + "."})
+			steps = append(steps, Step{At: previous.EndedAt, Text: "Not kept: " + plural.Count(omitted, "more failed attempt") + "."})
 			previous = Attempt{}
 		} else if a.Number-1 > told {
 			steps = append(steps, notRecorded(a.EndedAt, a.Number-1-told))
@@ -110,7 +110,7 @@ func (m Facts) Steps() []Step {
 }
 
 func notRecorded(before time.Time, n int) Step {
-	return Step{At: before, Text: "Not recorded: " + words.Count(n, "attempt") + " before this time, made by an earlier release."}
+	return Step{At: before, Text: "Not recorded: " + plural.Count(n, "attempt") + " before this time, made by an earlier release."}
 }
 
 // follow puts before a sentence how it follows the previous attempt.

@@ -1,3 +1,4 @@
+// Package words helps to write the texts that commands and pages print.
 package words
 
 import (

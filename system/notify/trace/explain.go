@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/internal/plural"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/search"
-	"mailproof/system/internal/words"
 )
 
 func explain(s Report) []string {
@@ -140,7 +140,7 @@ func copies(m Mail, hasOtherSendings bool) []string {
 		if m.policy == delivery.Idempotent {
 			effect = "Under the policy idempotent the provider keeps one copy at most"
 		}
-		out = append(out, fmt.Sprintf("%s: %s, and the outcome of %d is unknown. %s", m.DedupeKey, words.Count(m.Attempts, "attempt"), unresolved, effect))
+		out = append(out, fmt.Sprintf("%s: %s, and the outcome of %d is unknown. %s", m.DedupeKey, plural.Count(m.Attempts, "attempt"), unresolved, effect))
 	}
 	switch {
 	case stored > 1:

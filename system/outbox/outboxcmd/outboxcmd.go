@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
-	"mailproof/system/internal/words"
+	"mailproof/internal/plural"
 	"mailproof/system/outbox"
 	"mailproof/system/terminal"
 )
@@ -95,7 +95,7 @@ func show(out io.Writer, entries []outbox.Entry, asJSON bool) error {
 	for _, e := range entries {
 		terminal.Row(w, e.EventID, e.Type, e.Key, formatTime(e.CreatedAt), state(e), e.LastError)
 	}
-	fmt.Fprintln(w, words.Count(len(entries), "event"))
+	fmt.Fprintln(w, plural.Count(len(entries), "event"))
 	return w.Flush()
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/internal/plural"
 	"mailproof/system/internal/holds"
 	"mailproof/system/internal/words"
 	"mailproof/system/parked"
@@ -118,7 +119,7 @@ func printEvents(out io.Writer, events []parked.Event, held map[int64]holds.Hold
 		}
 		terminal.Row(w, e.ID, e.ParkedAt.UTC().Format(time.RFC3339), short(string(e.Key), 40), onHold, short(e.Reason, 100))
 	}
-	fmt.Fprintln(w, words.Count(len(events), "parked event"))
+	fmt.Fprintln(w, plural.Count(len(events), "parked event"))
 	return w.Flush()
 }
 
@@ -264,9 +265,9 @@ func each(
 		}
 		terminal.Row(out, e.ID, short(string(e.Key), 40), result)
 	}
-	fmt.Fprintf(out, "%d of %s %s\n", len(events)-failed, words.Count(len(events), "event"), done)
+	fmt.Fprintf(out, "%d of %s %s\n", len(events)-failed, plural.Count(len(events), "event"), done)
 	if failed > 0 {
-		return fmt.Errorf("%s failed", words.Count(failed, "event"))
+		return fmt.Errorf("%s failed", plural.Count(failed, "event"))
 	}
 	return nil
 }

@@ -1,11 +1,11 @@
-// Package textfile reads text files as people save them: in UTF-8 or UTF-16, with or without a
+// Package textfile reads text files as people save them: in UTF-8, or in UTF-16 with a
 // byte-order mark, and never beyond a limit of size.
 //
 // It imports nothing of this module.
 package textfile
 
 import (
-	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -59,17 +59,14 @@ func (l *limited) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// UTF8 returns the text of r as UTF-8 without a byte-order mark. Text that is not UTF-16 passes as it is.
+// UTF8 returns the text of r as UTF-8 without a byte-order mark. Text without a mark passes as it is,
+// so the caller can refuse what is not UTF-8.
 func UTF8(r io.Reader) io.Reader {
-	in := bufio.NewReader(r)
-	var unmarked transform.Transformer = transform.Nop
-	// UTF-16 without a mark shows by the zero byte of its first character.
-	switch b, _ := in.Peek(2); {
-	case len(b) < 2:
-	case b[0] != 0 && b[1] == 0:
-		unmarked = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder()
-	case b[0] == 0 && b[1] != 0:
-		unmarked = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder()
-	}
-	return transform.NewReader(in, unicode.BOMOverride(unmarked))
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+}
+
+// Decode is [UTF8] for text in memory.
+func Decode(data []byte) []byte {
+	text, _ := io.ReadAll(UTF8(bytes.NewReader(data))) // neither the reader nor the decoder can fail
+	return text
 }
