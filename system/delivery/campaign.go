@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"slices"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
 
@@ -20,20 +18,6 @@ func (s *Store) StopCampaign(ctx context.Context, campaignID string) error {
 		return fmt.Errorf("stop campaign %q: %w", campaignID, err)
 	}
 	return nil
-}
-
-// CancelUnwanted cancels the waiting emails among ids whose campaign is stopped, or whose address is suppressed, as their
-// claims would. It returns the ids that have not become CANCELLED, and after an error all of them. It may be repeated.
-func (s *Store) CancelUnwanted(ctx context.Context, ids []uuid.UUID) (others []uuid.UUID, err error) {
-	ended, err := s.rows(ctx, sqlCancelCampaignGroup, binary(ids))
-	if err != nil {
-		return ids, fmt.Errorf("cancel the unwanted ones of %d emails: %w", len(ids), err)
-	}
-	cancelled := map[uuid.UUID]bool{}
-	for _, r := range ended {
-		cancelled[r.ID] = r.Status == Cancelled // one that has become UNKNOWN needs its alert
-	}
-	return slices.DeleteFunc(slices.Clone(ids), func(id uuid.UUID) bool { return cancelled[id] }), nil
 }
 
 // CampaignStopped is when the campaign was stopped; nil: it was not.

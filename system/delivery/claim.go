@@ -85,28 +85,10 @@ func isLockTimeout(err error) bool {
 	return ok && pg.Code == "55P03"
 }
 
-// ClaimBatch takes up to limit rows of one type: due ones in order, then those
-// whose lease is over. Rows that another transaction holds are passed over
-// without waiting (A1-05).
+// ClaimEach claims the rows with these ids. It leaves out those that cannot be claimed now, and passes over those that
+// another transaction holds, without waiting (A1-05).
 //
 // claimID is new for each call. After an error rows may be claimed all the same: see [Store.GiveBack].
-func (s *Store) ClaimBatch(ctx context.Context, t contract.MailType, limit int, claimID uuid.UUID) ([]Claim, error) {
-	res, err := s.db.Query(ctx, sqlClaimBatch, limit, s.cfg.Lease, s.resendable, string(t), s.cfg.MarketingProvider, claimID)
-	if err != nil {
-		return nil, fmt.Errorf("claim %d of %s: %w", limit, t, err)
-	}
-	rows, err := pgx.CollectRows(res, scanWithMail)
-	if err != nil {
-		return nil, fmt.Errorf("claim %d of %s: %w", limit, t, err)
-	}
-	claims := make([]Claim, len(rows))
-	for i, r := range rows {
-		claims[i] = s.won(r)
-	}
-	return claims, nil
-}
-
-// ClaimEach is ClaimBatch for the rows with these ids. It leaves out those that cannot be claimed now.
 func (s *Store) ClaimEach(ctx context.Context, ids []uuid.UUID, claimID uuid.UUID) ([]Claim, error) {
 	asked := make([]claiming, len(ids))
 	for i, id := range ids {
@@ -121,12 +103,6 @@ func (s *Store) ClaimEach(ctx context.Context, ids []uuid.UUID, claimID uuid.UUI
 		claims[i] = s.won(r)
 	}
 	return claims, nil
-}
-
-// Claimable reads up to limits[t] rows of each type t that ClaimBatch would take, without a lock and without those
-// in except. The rows have only their ID, Type, Recipient, CreatedAt and SendAfter.
-func (s *Store) Claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
-	return s.claimable(ctx, limits, except, nil)
 }
 
 func (s *Store) claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID, from map[contract.MailType]lowerBounds) ([]Row, error) {
@@ -148,17 +124,6 @@ func (s *Store) claimable(ctx context.Context, limits map[contract.MailType]int,
 		return nil, fmt.Errorf("read the claimable rows: %w", err)
 	}
 	return rows, nil
-}
-
-// Due returns the rows that ClaimBatch would take. If it fails because of one of them, the others can
-// be claimed alone.
-func (s *Store) Due(ctx context.Context, t contract.MailType, limit int) ([]uuid.UUID, error) {
-	res, _ := s.db.Query(ctx, sqlDue, limit, s.cfg.Lease, s.resendable, string(t)) // CollectRows returns its error
-	ids, err := pgx.CollectRows(res, pgx.RowTo[uuid.UUID])
-	if err != nil {
-		return nil, fmt.Errorf("due %s: %w", t, err)
-	}
-	return ids, nil
 }
 
 // GiveBack ends the claims of a batch that nobody sends for, because the reply was lost. The

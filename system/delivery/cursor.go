@@ -46,7 +46,8 @@ func (s *Store) NewCursor() *Cursor { return &Cursor{store: s} }
 // Rewind lets the next read begin at the oldest row. It may be called during a read.
 func (c *Cursor) Rewind() { c.rewound.Store(true) }
 
-// Claimable is [Store.Claimable]. Calls must come one at a time.
+// Claimable reads up to limits[t] rows of each type t that [Store.ClaimEach] would take, without a lock and without
+// those in except. The rows have only their ID, Type, Recipient, CreatedAt and SendAfter. Calls must come one at a time.
 func (c *Cursor) Claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
 	if c.rewound.Swap(false) {
 		c.bounds = nil

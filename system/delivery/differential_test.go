@@ -445,8 +445,8 @@ func proveEarly(ctx context.Context, s *Store, r Row, status Status, facts rowmo
 
 func batchEvents() []diffEvent {
 	return []diffEvent{
-		{name: "claim_batch", batch: func(ctx context.Context, s *Store, limit int) ([]Row, error) {
-			claims, err := s.ClaimBatch(ctx, contract.TicketConfirmation, limit, uuid.New())
+		{name: "claimable, then claim_group", batch: func(ctx context.Context, s *Store, limit int) ([]Row, error) {
+			claims, err := s.claimDue(ctx, contract.TicketConfirmation, limit, uuid.New())
 			rows := make([]Row, len(claims))
 			for i, c := range claims {
 				rows[i] = *c.Row

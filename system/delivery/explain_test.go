@@ -71,7 +71,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 			// Those that another policy or a grace leaves alone; and the planner may
 			// find a single row by the index of all leases, which is as short.
 			return 2*leases + 2*batch
-		case "claim_batch", "due", "claimable", "claimable_since":
+		case "claimable", "claimable_since":
 			if rows < 500_000 { // the due rows of a small table are sorted
 				return waiting + leases
 			}
@@ -91,7 +91,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	})
 }
 
-// A low estimate makes claim_batch sort the whole backlog, which only the million rows of "make plans" show.
+// A low estimate makes claimable sort the whole backlog, which only the million rows of "make plans" show.
 func TestPlannerExpectsFewCancellations(t *testing.T) {
 	t.Parallel()
 	b := eventsBench(t, AtLeastOnce)
@@ -133,16 +133,14 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.acceptedGroup(ctx, []accepting{{id: r.sending, token: 77}, {id: r.dead, token: 1}}))(t)
 	_, err := s.Extend(ctx, r.sending, 77)
 	require.ErrorIs(t, err, ErrNotHeld)
-	_, err = s.SwitchProvider(ctx, r.sending, 77, "backup")
+	_, err = s.FailOver(ctx, r.sending, 77, "backup", "")
 	require.ErrorIs(t, err, ErrNotHeld)
 	must(s.EndUnsendable(ctx, []uuid.UUID{r.pending, r.sent}))(t)
 	require.NoError(t, s.MarkUnacked(ctx, []uuid.UUID{r.pending, r.sent}))
 	must(s.ExistingKeys(ctx, []string{"ticket:1", "absent"}))(t)
 	must(s.NewCursor().Claimable(ctx, map[contract.MailType]int{contract.TicketConfirmation: batch}, []uuid.UUID{uuid.New()}))(t)
-	must(s.Due(ctx, contract.TicketConfirmation, batch))(t)
-	must(s.ClaimBatch(ctx, contract.TicketConfirmation, batch, uuid.New()))(t)
 	require.NoError(t, s.GiveBack(ctx, uuid.New()))
-	must(s.ClaimBatch(ctx, contract.Marketing, batch, uuid.New()))(t)
+	must(s.NewCursor().Claimable(ctx, map[contract.MailType]int{contract.Marketing: batch}, nil))(t)
 	_, err = s.StoreRendered(ctx, r.pending, 77, []byte("mail"))
 	require.ErrorIs(t, err, ErrNotHeld)
 	for _, token := range []int64{77, 1} {

@@ -163,8 +163,8 @@ func TestLabClaim(t *testing.T) {
 	for _, booking := range []string{"1", "2", "3", "4"} {
 		want = append(want, b.ticket(booking))
 	}
-	claimTwo := func(tx pgx.Tx) []uuid.UUID {
-		claims, err := b.On(tx).ClaimBatch(t.Context(), contract.TicketConfirmation, 2, uuid.New())
+	claim := func(tx pgx.Tx, ids []uuid.UUID) []uuid.UUID {
+		claims, err := b.On(tx).ClaimEach(t.Context(), ids, uuid.New())
 		require.NoError(t, err)
 		var got []uuid.UUID
 		for _, c := range claims {
@@ -174,8 +174,8 @@ func TestLabClaim(t *testing.T) {
 		return got
 	}
 	first, second := b.begin(), b.begin()
-	require.ElementsMatch(t, want[:2], claimTwo(first))
-	require.ElementsMatch(t, want[2:], claimTwo(second), "while the first still holds its locks")
+	require.ElementsMatch(t, want[:2], claim(first, want[:2]))
+	require.ElementsMatch(t, want[2:], claim(second, want), "while the first still holds its locks")
 }
 
 // LAB-DEDUP: a second insert of the key is an error without ON CONFLICT, and no

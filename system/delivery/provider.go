@@ -31,16 +31,11 @@ UPDATE notifications n SET
 WHERE n.id = $1 AND n.status = 'SENDING' AND n.token = $2
 RETURNING n.provider` + recordFailOver
 
-// SwitchProvider must precede an attempt at another provider than [Row.Provider]. It returns the provider that
+// FailOver must precede an attempt at another provider than [Row.Provider]. It returns the provider that
 // the attempt must use: the row keeps its own if a copy may be there, unless its policy is at-least-once,
 // and if the email was cancelled or has expired meanwhile.
-// It returns [ErrNotHeld] when the caller no longer holds the row, and may be repeated.
-func (s *Store) SwitchProvider(ctx context.Context, id uuid.UUID, token int64, provider string) (string, error) {
-	return s.FailOver(ctx, id, token, provider, "")
-}
-
-// FailOver is [Store.SwitchProvider] after the row's provider has refused the email. cause becomes its last error,
-// and is kept as an attempt that did not count.
+// cause is the refusal of the row's provider, or "". It becomes the last error, and is kept as an attempt that did not count.
+// FailOver returns [ErrNotHeld] when the caller no longer holds the row, and may be repeated.
 func (s *Store) FailOver(ctx context.Context, id uuid.UUID, token int64, provider, cause string) (string, error) {
 	// CollectExactlyOneRow returns its error.
 	res, _ := s.db.Query(ctx, sqlSwitchProvider, id, token, provider, s.cfg.typesWith(AtLeastOnce), cause, recordable(cause))

@@ -15,7 +15,7 @@ import (
 
 func (b bench) switchTo(r Row, provider string) string {
 	b.t.Helper()
-	got, err := b.SwitchProvider(b.t.Context(), r.ID, r.Token, provider)
+	got, err := b.FailOver(b.t.Context(), r.ID, r.Token, provider, "")
 	require.NoError(b.t, err)
 	require.Equal(b.t, got, b.get(r.ID).Provider)
 	return got
@@ -46,7 +46,7 @@ func TestAnUnresolvedAttemptKeepsTheProvider(t *testing.T) {
 				require.Equal(t, moves, b.switchTo(r, to) == to, "%s, from %q", policy, from)
 				require.Equal(t, moves || from != "", b.get(id).ProviderToken > 0, "whether a copy may be at the backup")
 			}
-			_, err := b.SwitchProvider(t.Context(), killed.ID, killed.Token, to)
+			_, err := b.FailOver(t.Context(), killed.ID, killed.Token, to, "")
 			require.ErrorIs(t, err, ErrNotHeld)
 		}
 	}

@@ -245,7 +245,7 @@ func TestRepeatedClaimLeavesATakenOverRow(t *testing.T) {
 			return err
 		},
 		"in a batch": func(uuid.UUID) error {
-			_, err := b.ClaimBatch(t.Context(), contract.TicketConfirmation, 10, uuid.New())
+			_, err := b.claimDue(t.Context(), contract.TicketConfirmation, 10, uuid.New())
 			return err
 		},
 	} {
@@ -260,19 +260,28 @@ func TestRepeatedClaimLeavesATakenOverRow(t *testing.T) {
 	}
 }
 
+// claimDue claims the next rows as monolithd does.
+func (s *Store) claimDue(ctx context.Context, t contract.MailType, limit int, claimID uuid.UUID) ([]Claim, error) {
+	rows, err := s.NewCursor().Claimable(ctx, map[contract.MailType]int{t: limit}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return s.ClaimEach(ctx, ids(rows), claimID)
+}
+
 // A worker that did not hear which emails it had claimed sends none of them.
 func TestBatchIsGivenBack(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtMostOnce)
 	lost, others := b.ticket("42"), b.ticket("43")
 	claimID := uuid.New()
-	require.Len(t, must(b.ClaimBatch(t.Context(), contract.TicketConfirmation, 1, claimID))(t), 1)
-	require.Len(t, must(b.ClaimBatch(t.Context(), contract.TicketConfirmation, 1, uuid.New()))(t), 1)
+	require.Len(t, must(b.claimDue(t.Context(), contract.TicketConfirmation, 1, claimID))(t), 1)
+	require.Len(t, must(b.claimDue(t.Context(), contract.TicketConfirmation, 1, uuid.New()))(t), 1)
 	for range 2 {
 		require.NoError(t, b.GiveBack(t.Context(), claimID))
 	}
 	require.Equal(t, Sending, b.get(others).Status)
-	again := must(b.ClaimBatch(t.Context(), contract.TicketConfirmation, 10, uuid.New()))(t)
+	again := must(b.claimDue(t.Context(), contract.TicketConfirmation, 10, uuid.New()))(t)
 	require.Len(t, again, 1)
 	require.Equal(t, lost, again[0].Row.ID)
 	require.Equal(t, 1, again[0].Row.Attempts, "nothing was sent, so it costs no attempt")
@@ -287,7 +296,7 @@ func TestBatchTakesEndedLeasesFirst(t *testing.T) {
 	b.leaseRunsOut(first)
 	b.ticket("2")
 	b.ticket("3")
-	claims := must(b.ClaimBatch(t.Context(), contract.TicketConfirmation, 1, uuid.New()))(t)
+	claims := must(b.claimDue(t.Context(), contract.TicketConfirmation, 1, uuid.New()))(t)
 	require.Len(t, claims, 1)
 	require.Equal(t, first, claims[0].Row.ID)
 }
@@ -301,7 +310,7 @@ func TestClaimableReadsWhatClaimEachWins(t *testing.T) {
 	b.leaseRunsOut(abandoned)
 	read := func(limit int) (ids []uuid.UUID) {
 		limits := map[contract.MailType]int{contract.TicketConfirmation: limit, contract.Urgent: 10}
-		for _, r := range must(b.Claimable(t.Context(), limits, []uuid.UUID{known}))(t) {
+		for _, r := range must(b.NewCursor().Claimable(t.Context(), limits, []uuid.UUID{known}))(t) {
 			require.Equal(t, b.get(r.ID).Recipient, r.Recipient)
 			ids = append(ids, r.ID)
 		}
@@ -337,7 +346,7 @@ func TestTakeoverWaitsAfterTheDatabaseStarted(t *testing.T) {
 	c := slow.refusedClaim(id)
 	require.Equal(t, Sending, c.Status)
 	require.Greater(t, c.Wait, 23*time.Hour)
-	require.Empty(t, must(slow.ClaimBatch(t.Context(), contract.TicketConfirmation, 10, uuid.New()))(t))
+	require.Empty(t, must(slow.claimDue(t.Context(), contract.TicketConfirmation, 10, uuid.New()))(t))
 	slow.exec(`UPDATE notifications SET cancel_requested = true WHERE id = $1`, id)
 	require.Empty(t, must(slow.LeaseOver(t.Context(), 10))(t))
 	require.Equal(t, Sending, b.get(id).Status)
@@ -363,7 +372,7 @@ func TestLabDelay(t *testing.T) {
 	}
 	id, cancelled := insert("42"), insert("43")
 	require.Equal(t, Claim{Status: Pending}, b.refusedClaim(id), "no message is needed before it is due")
-	require.Empty(t, must(b.ClaimBatch(t.Context(), contract.TicketConfirmation, 10, uuid.New()))(t))
+	require.Empty(t, must(b.claimDue(t.Context(), contract.TicketConfirmation, 10, uuid.New()))(t))
 	require.Empty(t, scheduled())
 	require.Equal(t, Cancelled, b.cancel("43", 1).Row.Status)
 

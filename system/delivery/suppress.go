@@ -78,10 +78,6 @@ SELECT count(*) FROM written WHERE NOT other_spelling AND created_at = ` + clock
 const sqlRecipientOf = `-- recipient_of
 SELECT n.recipient FROM notifications n WHERE n.dedupe_key = $1 AND n.channel = 'EMAIL'`
 
-const sqlListSuppressions = `-- list_suppressions
-SELECT x.address, x.address_hash, x.reason, x.created_at FROM suppressions x
-WHERE x.address_hash > $1 AND NOT x.other_spelling ORDER BY x.address_hash LIMIT $2`
-
 const sqlSuppressionOf = `-- suppression_of
 SELECT x.address, x.address_hash, x.reason, x.created_at FROM suppressions x
 WHERE x.address_hash = ANY($1::text[]) ORDER BY array_position($2::text[], x.reason) DESC, x.other_spelling LIMIT 1`
@@ -156,11 +152,6 @@ func (s *Store) suppressBounced(ctx context.Context, id uuid.UUID) error {
 		return err
 	}
 	return s.SuppressRecipient(ctx, ReasonBounced, rows[0].DedupeKey, "")
-}
-
-// Suppressions lists up to limit of them in the order of their hashes, after the one given.
-func (s *Store) Suppressions(ctx context.Context, afterHash string, limit int) ([]Suppression, error) {
-	return s.suppressions(ctx, sqlListSuppressions, afterHash, limit)
 }
 
 // SuppressionOf returns nil for an address that is not suppressed.

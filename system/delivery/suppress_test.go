@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
@@ -9,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/address"
 )
 
 func offerTo(campaign, to string) NewRow {
@@ -31,11 +29,11 @@ func TestSuppressionStopsWaitingMarketingInEverySpelling(t *testing.T) {
 		}
 		require.Equal(t, 1, must(b.Suppress(ctx, ReasonUnsubscribed, suppressedAs, suppressedAs))(t))
 		require.EqualValues(t, 1, must(b.Campaign(ctx, fmt.Sprint("c", i, "-0")))(t).Suppressed, "counted while it waits")
-		require.Empty(t, must(b.ClaimBatch(ctx, contract.Marketing, 10, uuid.New()))(t))
+		require.Empty(t, must(b.claimDue(ctx, contract.Marketing, 10, uuid.New()))(t))
 		for _, id := range waiting {
 			require.Equal(t, Cancelled, b.refusedClaim(id).Status)
 		}
-		require.Len(t, must(b.Suppressions(ctx, "", 10))(t), 1)
+		require.Equal(t, 1, must(scalar[int](ctx, b.pool, `SELECT count(*) FROM suppressions WHERE NOT other_spelling`))(t))
 		require.True(t, must(b.Lift(ctx, same[(i+1)%len(same)], ""))(t))
 		require.EqualValues(t, 1, must(b.Campaign(ctx, fmt.Sprint("c", i, "-0")))(t).Suppressed, "and after it was cancelled")
 	}
@@ -48,7 +46,7 @@ func TestSuppressionStopsWaitingMarketingInEverySpelling(t *testing.T) {
 	}
 }
 
-func TestCancelUnwantedEndsOnlyWhatNoClaimCouldWin(t *testing.T) {
+func TestEndUnsendableEndsOnlyWhatNoClaimCouldWin(t *testing.T) {
 	t.Parallel()
 	b, ctx := newBench(t, AtLeastOnce), t.Context()
 	offer := func(campaign, to string) uuid.UUID { return b.insert(offerTo(campaign, to))[0].ID }
@@ -62,17 +60,11 @@ func TestCancelUnwantedEndsOnlyWhatNoClaimCouldWin(t *testing.T) {
 	require.NoError(t, b.StopCampaign(ctx, "stopped"))
 	must(b.Suppress(ctx, ReasonUnsubscribed, "dora@example.com"))(t)
 
-	others := must(b.CancelUnwanted(ctx, []uuid.UUID{waiting, sending, unresolved.ID, suppressed, live, missing}))(t)
-	require.Equal(t, []uuid.UUID{sending, unresolved.ID, live, missing}, others)
+	settled := must(b.EndUnsendable(ctx, []uuid.UUID{waiting, sending, unresolved.ID, suppressed, live, missing}))(t)
+	require.ElementsMatch(t, []uuid.UUID{waiting, unresolved.ID, suppressed}, ids(settled))
 	for id, want := range map[uuid.UUID]Status{waiting: Cancelled, sending: Sending, unresolved.ID: Unknown, suppressed: Cancelled, live: Pending} {
 		require.Equal(t, want, must(b.Get(ctx, id))(t).Status)
 	}
-
-	ended, cancel := context.WithCancel(ctx)
-	cancel()
-	all, err := b.CancelUnwanted(ended, others)
-	require.Error(t, err)
-	require.Equal(t, others, all)
 }
 
 func TestAReadersWishOutranksABounce(t *testing.T) {
@@ -116,7 +108,6 @@ func runSuppressions(t *testing.T, s *Store, r explained) {
 	keys := []string{contract.CampaignKey("spring", anna), contract.CampaignKey("spring", "binh@example.com")}
 	must(s.Suppress(ctx, ReasonImported, anna))(t)
 	require.NoError(t, s.SuppressRecipient(ctx, ReasonBounced, "ticket:1", ""))
-	must(s.Suppressions(ctx, address.Hash(anna), batch))(t)
 	must(s.SuppressionOf(ctx, anna))(t)
 	must(s.SuppressedKeys(ctx, keys))(t)
 	_, _, err := s.InsertSuppressed(ctx, "spring", keys)

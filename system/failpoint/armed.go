@@ -155,7 +155,7 @@ func parse(s string) (map[string]action, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", EnvVar, name, err)
 		}
-		out[todaysName(name)] = a
+		out[name] = a
 	}
 	return out, nil
 }

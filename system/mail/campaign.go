@@ -20,9 +20,6 @@ const (
 // fieldUnsubscribe makes a template one for campaigns. Its emails can be unsubscribed from; no other email can.
 const fieldUnsubscribe = "Unsubscribe"
 
-// CampaignTemplates are the built-in templates that a marketing email may have. See [Templates.Campaigns].
-func CampaignTemplates() []string { return []string{contract.TemplateOffer} }
-
 // unsubscribeURL checks where a marketing email is unsubscribed from. RFC 8058
 // 3.1 asks for https; http at a loopback address serves a trial on one machine.
 func unsubscribeURL(raw, domain string) (*url.URL, error) {

@@ -344,7 +344,9 @@ func TestEmailIsClaimedAgainAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
 	_, err := s.Place(t.Context(), "o1", details("ann"))
 	require.NoError(t, err)
 	s.unsure = uuid.New()
-	claims, err := s.emails.ClaimBatch(t.Context(), contract.TicketConfirmation, 1, s.unsure)
+	due, err := s.emails.NewCursor().Claimable(t.Context(), map[contract.MailType]int{contract.TicketConfirmation: 1}, nil)
+	require.NoError(t, err)
+	claims, err := s.emails.ClaimEach(t.Context(), []uuid.UUID{due[0].ID}, s.unsure)
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
 	again, err := s.loop.Claim(t.Context(), claims[0].Row.ID) // as the worker does after the error
@@ -367,7 +369,7 @@ func TestEmailIsSentAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
 		return nil, errors.Join(err, io.ErrUnexpectedEOF)
 	}
 	s.loop = polling.New(polling.Config{
-		Workers: 1, MaxWorkers: 1, Types: s.cfg.types(), Claimable: s.emails.Claimable, ClaimEach: loseFirstReply, Reserve: s.reserve, Retry: s.retry,
+		Workers: 1, MaxWorkers: 1, Types: s.cfg.types(), Claimable: s.cursor.Claimable, ClaimEach: loseFirstReply, Reserve: s.reserve, Retry: s.retry,
 	})
 	_, err := s.Place(t.Context(), "o1", details("ann"))
 	require.NoError(t, err)

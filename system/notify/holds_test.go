@@ -92,10 +92,15 @@ func TestHeldEmailOfADeadWorkerWaitsAndTakesNoClaim(t *testing.T) {
 	})
 	held := s.ask("held", 1, false)
 	require.Equal(t, delivery.Sending, s.claim(held))
-	require.Eventually(t, func() bool {
-		due, err := s.store.Due(ctx, held.Type, 1)
-		return err == nil && len(due) == 1
-	}, time.Minute, time.Millisecond, "its lease is over")
+	claimable := func() (ids []uuid.UUID) {
+		rows, err := s.store.NewCursor().Claimable(ctx, map[contract.MailType]int{held.Type: 10}, nil)
+		require.NoError(t, err)
+		for _, row := range rows {
+			ids = append(ids, row.ID)
+		}
+		return ids
+	}
+	require.Eventually(t, func() bool { return len(claimable()) == 1 }, time.Minute, time.Millisecond, "its lease is over")
 	s.exec(`INSERT INTO cancellation_holds VALUES ('request:held', '', 1, false)`)
 
 	ended, err := s.store.LeaseOver(ctx, 10)
@@ -103,15 +108,14 @@ func TestHeldEmailOfADeadWorkerWaitsAndTakesNoClaim(t *testing.T) {
 	require.Empty(t, ended)
 	require.Equal(t, delivery.Sending, s.claim(held))
 	next := s.ask("next", 1, false)
-	claims, err := s.store.ClaimBatch(ctx, held.Type, 1, uuid.New())
+	require.Equal(t, []uuid.UUID{next.ID}, claimable())
+	claims, err := s.store.ClaimEach(ctx, []uuid.UUID{held.ID, next.ID}, uuid.New())
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
 	require.Equal(t, next.ID, claims[0].Row.ID)
 
 	s.exec(`DELETE FROM cancellation_holds`)
-	due, err := s.store.Due(ctx, held.Type, 10)
-	require.NoError(t, err)
-	require.Contains(t, due, held.ID)
+	require.Contains(t, claimable(), held.ID)
 }
 
 // The claims of an earlier release do not ask for a cancellation.

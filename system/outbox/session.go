@@ -206,7 +206,7 @@ func (s *session) tryLock(ctx context.Context) (bool, error) {
 }
 
 func (s *session) listen(ctx context.Context) error {
-	return s.exec(ctx, "listen", `LISTEN `+channel+`; LISTEN `+oldChannel)
+	return s.exec(ctx, "listen", `LISTEN `+channel)
 }
 
 // unpublished returns the next events, without those that have one of the keys.

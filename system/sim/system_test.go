@@ -303,9 +303,6 @@ func (p *process) Park(context.Context, ...parked.Event) error {
 	return nil
 }
 
-// Hold implements [bridge.Parker].
-func (*process) Hold(context.Context, []string) ([]uuid.UUID, error) { return nil, nil }
-
 // Raise implements the Alerts of all packages.
 func (p *process) Raise(ctx context.Context, a ...alerts.Alert) error {
 	_, err := p.RaiseNew(ctx, a...)

@@ -37,7 +37,7 @@ func TestTheEnvironmentOfTheFirstRelease(t *testing.T) {
 	require.Contains(t, metrics, `notifyd_webhooks_total{result="refused"} 1`, "it reached the check of signatures")
 
 	var tally dlq.Tally
-	p.dlq(&tally, "dlq", "tidy")
+	p.dlq(&tally, "dlq", "sync")
 	out, err := p.command("", nil, "unknown", "list", "--limit", "0").CombinedOutput()
 	require.Error(t, err, "an empty list would say that no email is unknown: %s", out)
 }

@@ -36,8 +36,7 @@ const (
 	Marketing
 	classes
 
-	// Urgent is a ticket that goes before other tickets. In the shared state it appears as a Ticket, so that processes
-	// of earlier releases give way to it too.
+	// Urgent is a ticket that goes before other tickets. In the shared state it appears as a Ticket.
 	Urgent Class = -1
 )
 
@@ -143,11 +142,7 @@ func New(cfg Config) *Budget {
 func (b *Budget) clock() time.Duration { return time.Since(b.began) }
 
 // Permit is the right to make one request under the account's rate limit.
-type Permit = Place
-
-// Place is the released name of [Permit]: worker.NewAccount has made the results of [Budget.Take] public. Write Permit
-// in all code.
-type Place struct {
+type Permit struct {
 	b       *Budget
 	asked   time.Duration
 	rank    time.Duration // the order in the queue

@@ -27,7 +27,7 @@ func bubble(t *testing.T, f func(t *testing.T)) {
 func request(b *Budget, class Class, limit time.Duration, r Reply) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	permit, err := b.Take(ctx, class)
+	permit, err := b.TakeAfter(ctx, class, 0)
 	if err == nil {
 		permit.Done(r)
 	}
@@ -129,7 +129,7 @@ func TestUnusedPlacesCostNoTime(t *testing.T) {
 		for range 32 {
 			all.Go(func() {
 				for range 100 {
-					if permit, err := b.Take(t.Context(), Marketing); err == nil {
+					if permit, err := b.TakeAfter(t.Context(), Marketing, 0); err == nil {
 						time.Sleep(time.Millisecond)
 						permit.Done(Reply{})
 					}
@@ -175,8 +175,8 @@ func TestProcessesHearOfEachOthersConnections(t *testing.T) {
 	})
 }
 
-// An earlier release keeps the limit of connections that it has learned in the same row.
-func TestTheStateOfAnEarlierReleaseIsKept(t *testing.T) {
+// An earlier release kept the limit of connections that it had learned in the same row.
+func TestTheStateOfAnEarlierReleaseOpens(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const limit = `"Connections":{"Limit":7,"Ceiling":8}`
 		store := newMemory()
@@ -186,7 +186,6 @@ func TestTheStateOfAnEarlierReleaseIsKept(t *testing.T) {
 		row, _, err := store.Swap(t.Context(), "", 0, nil)
 		require.NoError(t, err)
 		require.Greater(t, row.Version, int64(1))
-		require.Contains(t, string(row.Data), limit)
 	})
 }
 

@@ -54,19 +54,6 @@ func (b *Budget) competesForConnections() bool {
 // PeerName is the name of this process among those that share the account.
 func (b *Budget) PeerName() string { return b.name }
 
-// ConnectedPeers returns the names of the other processes that had a connection at the last read, and reads again.
-func (b *Budget) ConnectedPeers() (names []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.kick()
-	for name, p := range b.view.Peers {
-		if name != b.name && p.Open > 0 {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
 // reportPeerChanges is called by drive alone, so the changes arrive in order.
 func (b *Budget) reportPeerChanges() {
 	b.mu.Lock()

@@ -130,7 +130,7 @@ func (b *Budget) plan() plan {
 		s.apply(e, b.cfg.Limits)
 	}
 	s.Hold = max(s.Hold, b.hold+offset)
-	own := peer{Open: b.connections.Open, Need: b.connections.Need, Blocked: b.connections.Need > 0}
+	own := peer{Open: b.connections.Open, Need: b.connections.Need}
 	if b.competesForConnections() {
 		p.wait = ticketPoll
 	}
@@ -141,7 +141,7 @@ func (b *Budget) plan() plan {
 	p.gap = sinceLast / time.Duration(max(len(p.granted), 1))
 	p.changed = b.eventsAreDue() || len(p.granted) > 0
 	_, announced := s.Peers[b.name]
-	needsEntry := s.limited(b.cfg.Limits) || own.Open > 0 || own.Blocked || announced
+	needsEntry := s.limited(b.cfg.Limits) || own.Open > 0 || own.Need > 0 || announced
 	if needsEntry && s.announce(b.name, own) {
 		p.changed = true
 	}

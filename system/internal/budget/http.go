@@ -15,7 +15,7 @@ type lookups struct {
 }
 
 func (l lookups) RoundTrip(req *http.Request) (*http.Response, error) {
-	permit, err := l.budget.Take(req.Context(), Lookup)
+	permit, err := l.budget.TakeAfter(req.Context(), Lookup, 0)
 	if err != nil {
 		return nil, err
 	}

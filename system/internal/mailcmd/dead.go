@@ -32,7 +32,7 @@ func (p Program) dlqCommand() *cobra.Command {
 	}
 	root.AddCommand(p.listCommand(), p.inspectCommand(), p.replayCommand(), p.discardCommand())
 	if p.DeadLetters {
-		root.AddCommand(p.syncCommand(), p.tidyCommand())
+		root.AddCommand(p.syncCommand())
 	}
 	return root
 }

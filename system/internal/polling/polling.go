@@ -41,7 +41,7 @@ const (
 type Config struct {
 	Workers, MaxWorkers, SlowSends int
 	Types                          []contract.MailType // by priority, the highest first
-	// Claimable is [delivery.Store.Claimable].
+	// Claimable is [delivery.Cursor.Claimable].
 	Claimable func(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]delivery.Row, error)
 	// ClaimEach returns the claims that it has won. Calls come one at a time.
 	ClaimEach func(ctx context.Context, ids []uuid.UUID) ([]delivery.Claim, error)

@@ -134,7 +134,7 @@ func (s *shop) loseReply(key string, mailType contract.MailType, provider string
 	require.NoError(s.t, err)
 	claim, err := s.Store.Claim(ctx, made[0].ID, uuid.New())
 	require.NoError(s.t, err)
-	_, err = s.Store.SwitchProvider(ctx, claim.Row.ID, claim.Row.Token, provider)
+	_, err = s.Store.FailOver(ctx, claim.Row.ID, claim.Row.Token, provider, "")
 	require.NoError(s.t, err)
 	out, err := s.Store.Ambiguous(ctx, claim.Row.ID, claim.Row.Token, "no reply")
 	require.NoError(s.t, err)

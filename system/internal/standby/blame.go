@@ -31,14 +31,14 @@ func (r *roster) arePeersCutOff(lane string) bool {
 }
 
 // hasPeerSentSince reports that the lane of another process has begun a successful attempt after a time, and that none
-// of its lanes is cut off from that account now. A peer of an earlier release tells only the latter.
+// of its lanes is cut off from that account now.
 func (r *roster) hasPeerSentSince(lane string, since time.Time) bool {
 	for id, e := range r.entries {
 		l, runs := e.Lanes[lane]
 		if !runs || id == r.self {
 			continue
 		}
-		hasSent := l.SentAt == nil || *l.SentAt > r.databaseTime(since)
+		hasSent := l.SentAt > r.databaseTime(since)
 		isCutOff := r.hasLane(func(other laneEntry) bool { return other.CutOff && other.BudgetPeer == l.BudgetPeer })
 		if hasSent && !isCutOff {
 			return true

@@ -13,20 +13,19 @@ import (
 func TestAProcessIsBlamedOnlyIfAPeerIsSeenToWork(t *testing.T) {
 	type lanes = map[string]laneEntry
 	const faultAt = time.Hour // by the database's clock
-	before := new(faultAt - time.Second)
-	after := new(faultAt + time.Second)
+	before := faultAt - time.Second
+	after := faultAt + time.Second
 	for name, c := range map[string]struct {
 		peer              lanes
 		connected, blamed bool
 	}{
 		"it has sent since":           {peer: lanes{"marketing": {SentAt: after}}, blamed: true},
 		"it has only sent before":     {peer: lanes{"marketing": {SentAt: before}}},
-		"it has never sent":           {peer: lanes{"marketing": {SentAt: new(time.Duration)}}},
+		"it has never sent":           {peer: lanes{"marketing": {}}},
 		"it has sent, and now fails":  {peer: lanes{"marketing": {SentAt: after}, "ticket": {CutOff: true}}},
 		"it fails at another account": {peer: lanes{"marketing": {SentAt: after}, "sms": {CutOff: true, BudgetPeer: "twilio"}}, blamed: true},
 		"it connects":                 {peer: lanes{"marketing": {SentAt: before}}, connected: true, blamed: true},
 		"its connections hang":        {peer: lanes{"marketing": {SentAt: before, CutOff: true}}, connected: true},
-		"it is of an earlier release": {peer: lanes{"marketing": {}}, blamed: true},
 	} {
 		epoch := time.Now()
 		w := &Watch{roster: roster{

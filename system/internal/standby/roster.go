@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"slices"
 	"time"
 
 	"mailproof/system/internal/budget"
@@ -27,9 +26,9 @@ type entry struct {
 type laneEntry struct {
 	CutOff     bool   `json:",omitempty"`
 	BudgetPeer string // its name among the peers of the lane's budget
-	// SentAt is when its latest accepted attempt began, by the database's clock. It is 0 without one, and nil in the
-	// entry of an earlier release. Only the alert depends on it.
-	SentAt *time.Duration `json:",omitempty"`
+	// SentAt is when its latest accepted attempt began, by the database's clock. It is 0 without one.
+	// Only the alert depends on it.
+	SentAt time.Duration
 }
 
 // roster is this process's copy of the row. Each process reads it in every round, but writes its entry only while a lane
@@ -102,9 +101,8 @@ func (r *roster) hasLane(matches func(laneEntry) bool) bool {
 	return false
 }
 
-// hasWorkingPeer reports that another process runs a lane, and is not cut off. connected are the peers of the lane's
-// budget that have a connection. One of them without an entry is of an earlier release, and counts as working.
-func (r *roster) hasWorkingPeer(lane string, connected []string) bool {
+// hasWorkingPeer reports that another process runs a lane, and is not cut off.
+func (r *roster) hasWorkingPeer(lane string) bool {
 	if time.Since(r.readAt) > entryLife {
 		return false
 	}
@@ -113,7 +111,5 @@ func (r *roster) hasWorkingPeer(lane string, connected []string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(connected, func(name string) bool {
-		return !r.hasLane(func(l laneEntry) bool { return l.BudgetPeer == name })
-	})
+	return false
 }

@@ -115,11 +115,11 @@ func (w *Watch) round(ctx context.Context) {
 		l.state = l.Reachability()
 		l.untried.note(l.state.FailedAt == lastFailure)
 		l.cutOff.note(l.state.CutOff)
-		own[l.Name] = laneEntry{CutOff: l.state.CutOff, BudgetPeer: l.Budget.PeerName(), SentAt: new(w.sentAt(l))}
+		own[l.Name] = laneEntry{CutOff: l.state.CutOff, BudgetPeer: l.Budget.PeerName(), SentAt: w.sentAt(l)}
 	}
 	_ = w.roster.exchange(ctx, own) // the workers report an unavailable database, and what is known of the peers expires
 	for _, l := range w.lanes {
-		if l.cutOff.hasLasted(answerTime) && w.roster.hasWorkingPeer(l.Name, l.Budget.ConnectedPeers()) {
+		if l.cutOff.hasLasted(answerTime) && w.roster.hasWorkingPeer(l.Name) {
 			w.withdraw(ctx, l)
 		} else if l.paused {
 			w.resume(l)

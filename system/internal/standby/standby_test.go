@@ -101,23 +101,3 @@ func TestALaneStaysWithdrawnOnlyWhileItHearsOfAWorkingPeer(t *testing.T) {
 		})
 	}
 }
-
-func TestAConnectionVouchesOnlyForAPeerOfAnEarlierRelease(t *testing.T) {
-	for _, isEarlier := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			db := newTable()
-			broken := start(t, db, "ticket")
-			peer := start(t, db, "urgent")
-			if isEarlier {
-				peer.kill() // it has a budget, but no watch
-			}
-			broken.cutOff.Store(true)
-			peer.budget.SetConnections(budget.Connections{Open: 1})
-			for range 10 {
-				peer.budget.ConnectedPeers() // which renews its entry, as its Run would
-				time.Sleep(every)
-			}
-			require.Equal(t, isEarlier, broken.withdrawn.Load())
-		})
-	}
-}

@@ -106,5 +106,5 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 			parts[c.Name] = s.http.Reason(r, err)
 		}
 	}
-	httpserver.JSON(w, status, withOldNames(parts))
+	httpserver.JSON(w, status, parts)
 }

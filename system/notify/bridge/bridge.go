@@ -77,10 +77,6 @@ type Store interface {
 // Parker stores events that are put aside. Parking the same one again changes nothing.
 type Parker interface {
 	Park(ctx context.Context, events ...parked.Event) error
-	// Hold returns the ids of the bookings' rows that wait for a parked cancellation.
-	//
-	// Deprecated: Park holds them, and the bridge does not call it.
-	Hold(ctx context.Context, bookings []string) ([]uuid.UUID, error)
 }
 
 type Alerts interface {

@@ -229,8 +229,6 @@ func (w *world) Publish(_ context.Context, msgs []amqp.Message) []error {
 	return errs
 }
 
-func (*world) Hold(context.Context, []string) ([]uuid.UUID, error) { return nil, nil }
-
 func (w *world) Park(_ context.Context, p ...parked.Event) error {
 	if err := w.step("park"); err != nil {
 		return err

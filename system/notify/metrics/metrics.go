@@ -125,7 +125,6 @@ func New() *Set {
 	s.sampled[KafkaCommitted] = s.gauge(KafkaCommitted, "sampled: the offset that the bridge's group has committed, or -1; it must move while there is lag", "partition")
 	s.Registry.MustRegister(s.sendSeconds, s.holdSeconds, s.mailSeconds,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	s.registerOldNames()
 	return s
 }
 

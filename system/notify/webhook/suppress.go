@@ -19,17 +19,6 @@ type Suppressor interface {
 	SuppressRecipient(ctx context.Context, reason delivery.SuppressionReason, key, sentTo string) error
 }
 
-// Suppresses reports whether one of [Events] suppresses the address, if its webhook quotes no reply of a server.
-func Suppresses(eventName, bounceType string) (delivery.SuppressionReason, bool) {
-	e := event{Type: "email." + eventName}
-	e.Data.Bounce.Type = bounceType
-	kind := e.kind("")
-	if kind == feedback.SoftBounce {
-		return delivery.ReasonBounced, false
-	}
-	return kind.Suppress, kind.Suppress != ""
-}
-
 // kind translates the event for the rules of all providers. recipient is empty if the email's row does not name it.
 func (e event) kind(recipient string) feedback.Kind {
 	switch e.Type {

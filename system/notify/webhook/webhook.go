@@ -48,7 +48,6 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/httpserver"
 	"mailproof/system/internal/address"
 	"mailproof/system/internal/arrival"
 	"mailproof/system/internal/feedback"
@@ -155,13 +154,6 @@ func ParseSecret(s string) ([]byte, error) {
 		return nil, errors.New("must be whsec_ and the base64 of at least 16 bytes")
 	}
 	return secret, nil
-}
-
-// Serve answers events at POST /webhooks/resend until ctx ends. It serves no other route.
-func Serve(ctx context.Context, l *httpserver.Server, h http.Handler) error {
-	mux := http.NewServeMux()
-	mux.Handle("POST /webhooks/resend", l.Public(h))
-	return l.Run(ctx, mux, 2*time.Second)
 }
 
 // ServeHTTP answers one event.

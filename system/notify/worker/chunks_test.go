@@ -53,7 +53,7 @@ func newCampaign(readers int, takes func(reader int) time.Duration) *campaign {
 	}
 	m, log, quick := metrics.New(), slog.New(slog.DiscardHandler), retry.Backoff{First: time.Millisecond, Max: time.Second}
 	c.chunks = NewChunks(New(Config{
-		Type: contract.Marketing, RetryDelays: delays, SlowSends: 2, Store: c, Sender: c, Alerts: c, StoreLate: true,
+		Type: contract.Marketing, RetryDelays: delays, SlowSends: 2, Store: c, Providers: []Provider{{Sender: c}}, Alerts: c, StoreLate: true,
 		Render:   func(delivery.Row) ([]byte, error) { return []byte("offer"), nil },
 		Messages: wakeup.Publisher{Broker: c, Backoff: quick, Log: log}, Retry: retry.Retrier{Backoff: quick, Log: log}, Metrics: m, Log: log, Pause: quick,
 	}), campaignWorkers, c.byIDs)
@@ -187,19 +187,17 @@ func TestChunksAndSingleMessagesShareTheWorkers(t *testing.T) {
 
 // stop lets the store cancel these rows, as if their campaign were stopped.
 func (c *campaign) stop(stopped []uuid.UUID) {
-	c.chunks.w.cfg.CancelUnwanted = func(_ context.Context, ids []uuid.UUID) (others []uuid.UUID, _ error) {
+	c.chunks.w.cfg.EndUnsendable = func(_ context.Context, ids []uuid.UUID) (settled []delivery.Row, _ error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for _, id := range ids {
 			if slices.Contains(stopped, id) {
 				c.rows[id].Status = delivery.Cancelled
-			} else {
-				others = append(others, id)
+				settled = append(settled, *c.rows[id])
 			}
 		}
-		return others, nil
+		return settled, nil
 	}
-	c.chunks.w.cfg = c.chunks.w.cfg.withOldFields()
 }
 
 func TestEmailsThatNeedNoSendingDelayNoOthers(t *testing.T) {

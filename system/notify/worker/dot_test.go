@@ -86,8 +86,7 @@ func TestAWorkerThatWaitsBeforeItsDotIsNotTakenForDead(t *testing.T) {
 	w.settled = settledAs(delivery.Sent, 0)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := w.worker().cfg
-		cfg.Providers = nil
-		cfg.Sender = slowBeforeDot{w, 7 * time.Second}
+		cfg.Providers = []Provider{{Sender: slowBeforeDot{w, 7 * time.Second}}}
 		w.deliver(t.Context(), New(cfg), body(t))
 	})
 	require.Equal(t, []string{"claim", "store mail", "extend", "extend", "extend", sending, "accepted", "ack"}, w.steps)

@@ -77,7 +77,7 @@ func (w *Worker) needsFilter(j *job) bool {
 	}
 	last := w.lastSettled.Load()
 	isInRun := last != nil && time.Since(*last) < filterFor
-	if isInRun || w.cfg.Type == contract.Marketing || w.cfg.CancelUnwanted != nil {
+	if isInRun || w.cfg.Type == contract.Marketing {
 		return true
 	}
 	w.dispatcher.mu.Lock()

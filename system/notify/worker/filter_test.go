@@ -121,16 +121,16 @@ func TestOtherLanesFilterOnceTheyMeetARowThatNeedsNoProvider(t *testing.T) {
 	})
 }
 
-func TestAnErrorOfCancelUnwantedLosesNoEmail(t *testing.T) {
+func TestAnErrorOfTheFilterLosesNoEmail(t *testing.T) {
 	for name, failures := range map[string]int{"once": 1, "always": 1000} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCampaign(10, always(0))
 				cfg := c.chunks.w.cfg
 				cfg.Works = func(context.Context) error { return nil }
-				cfg.CancelUnwanted = func(_ context.Context, ids []uuid.UUID) ([]uuid.UUID, error) {
+				cfg.EndUnsendable = func(context.Context, []uuid.UUID) ([]delivery.Row, error) {
 					if failures == 0 {
-						return ids, nil
+						return nil, nil
 					}
 					failures--
 					return nil, errors.New("damaged")

@@ -214,63 +214,6 @@ func TestAnAttemptIsAbortedOnlyBeforeTheDotAndItsRowSaysWhy(t *testing.T) {
 	}
 }
 
-// fixedOrder is a router of a program that was written for the interface [Router].
-type fixedOrder struct{ failed []string }
-
-func (*fixedOrder) Order() []string       { return []string{"first", "second"} }
-func (*fixedOrder) Reachable(string) bool { return true }
-func (r *fixedOrder) Failed(name string, _ error) bool {
-	r.failed = append(r.failed, name)
-	return true
-}
-
-// recovering is a router whose first provider comes back at a time.
-type recovering struct {
-	fixedOrder
-	at time.Time
-}
-
-func (r *recovering) Reachable(name string) bool { return name != "first" || time.Now().After(r.at) }
-
-func TestAnotherRouterIsAskedAgainWhileAnEmailWaits(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.settled = settledAs(delivery.Failed, 0)
-		cfg := w.worker().cfg
-		cfg.Router = &recovering{at: time.Now().Add(3 * time.Second)}
-		cfg.Providers = []Provider{{Name: "first", Sender: w}, {Name: "second", Sender: answering(rejectedAt(mail.StageAuth, 535))}}
-		cfg.SwitchProvider = func(_ context.Context, _ uuid.UUID, _ int64, provider string) (string, error) { return provider, nil }
-		worker := New(cfg)
-		time.AfterFunc(5*time.Second, worker.Stop)
-		w.deliver(t.Context(), worker, body(t))
-		require.Contains(t, w.steps, "accepted")
-	})
-}
-
-func TestAnotherRouterAndSwitchProviderStillFailOver(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w, router := newWorld(t), &fixedOrder{}
-		w.settled = settledAs(delivery.Failed, 0)
-		cfg := w.worker().cfg
-		cfg.Router = router
-		cfg.Providers = []Provider{{Name: "first", Sender: answering(rejectedAt(mail.StageAuth, 535))}, {Name: "second", Sender: w}}
-		cfg.SwitchProvider = func(_ context.Context, _ uuid.UUID, _ int64, provider string) (string, error) {
-			if provider == "second" {
-				w.settled = settledAs(delivery.Sent, 0)
-			}
-			return provider, w.step("switch to " + provider)
-		}
-		w.deliver(t.Context(), New(cfg), body(t))
-		require.Equal(t, []string{
-			"claim", "store mail", "switch to first", "transient, free", "alert sender-rejected",
-			"claim", "store mail", "switch to second", sending, "accepted", "ack",
-		}, w.steps)
-		require.Equal(t, []string{"first"}, router.failed)
-	})
-}
-
 func TestAnEmailThatMayHaveArrivedDoesNotProbeThePrimary(t *testing.T) {
 	t.Parallel()
 	for unresolved, asked := range map[int]string{1: "primary", 2: "backup"} { // the present attempt counts too

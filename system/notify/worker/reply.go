@@ -27,7 +27,6 @@ const (
 // from this reply and earlier replies: the cost of a refusal, and any alert.
 func (w *Worker) reportReply(c *claimed, res *result) {
 	w.weighAtBackup(c, res)
-	w.tellRouter(c.provider, *res)
 	f, _ := mail.FailureOf(res.err)
 	reply := scheduler.Reply{
 		Result: resultFor(res.kind, f), Cause: res.err, ServerTime: res.took, RetryAfter: f.RetryAfter,

@@ -273,7 +273,7 @@ func (w *world) worker() *Worker {
 	wakeUps := wakeup.Publisher{Broker: w, Backoff: quick, Log: log, Count: m}
 	return New(Config{
 		Type: contract.TicketConfirmation, RetryDelays: delays, SlowSends: 8, From: "shop@example.test",
-		Store: w, Works: w.works, Sender: w, Render: w.render, Messages: wakeUps, Alerts: w,
+		Store: w, Works: w.works, Providers: []Provider{{Sender: w}}, Render: w.render, Messages: wakeUps, Alerts: w,
 		Dead:  dlq.Publisher{Store: w, Messages: wakeUps, Alerts: w, Retry: retry, Count: m},
 		Retry: retry, Metrics: m, Log: log, Pause: quick, Limit: w.limit, Now: w.clock,
 	})
@@ -535,7 +535,7 @@ func TestThrottleHoldsTheLane(t *testing.T) {
 type closing struct{ worker *Worker }
 
 func (c *closing) Wait(ctx context.Context) error {
-	permit, err := c.worker.providers[""].Account.budget.Take(ctx, budget.Marketing)
+	permit, err := c.worker.providers[""].Account.budget.TakeAfter(ctx, budget.Marketing, 0)
 	if err == nil {
 		permit.Done(budget.Reply{Kind: budget.Throttled, RetryAfter: 2 * time.Second})
 	}

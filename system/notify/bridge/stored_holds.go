@@ -12,7 +12,7 @@ import (
 	"mailproof/system/internal/holds"
 )
 
-// Earlier releases also move the send_after of a held email to [holds.PostponedUntil]. These statements move it back.
+// Earlier releases also moved the send_after of a held email to [holds.PostponedUntil]. These statements move it back.
 const (
 	// decided: no parked cancellation holds the email n. There may have been more than one.
 	decided = `NOT EXISTS (
@@ -40,10 +40,6 @@ RETURNING n.id`
 UPDATE notifications n SET send_after = NULL
 WHERE n.status = 'SENDING' AND n.locked_until < now() AND ` + ofBookings + ` AND n.send_after = $1 AND ` + decided + `
 RETURNING n.id`
-
-	heldSQL = `
-SELECT n.id FROM notifications n
-WHERE n.booking_id = ANY($1) AND n.booking_id <> '' AND n.status NOT IN ('SENT', 'CANCELLED', 'EXPIRED') AND NOT ` + decided
 )
 
 // restorePostponed leaves the wake-up messages to the sweeper.
@@ -51,16 +47,6 @@ func restorePostponed(ctx context.Context, db delivery.DB) error {
 	_, waiting := ids(ctx, db, releaseRestSQL, holds.PostponedUntil())
 	_, left := ids(ctx, db, releaseLeftSQL, holds.PostponedUntil())
 	return errors.Join(waiting, left)
-}
-
-// Hold implements [Parker].
-//
-// Deprecated: [Holds.Park] holds the emails.
-func (h Holds) Hold(ctx context.Context, bookings []string) ([]uuid.UUID, error) {
-	if err := holds.Adopt(ctx, h.Pool); err != nil {
-		return nil, err
-	}
-	return ids(ctx, h.Pool, heldSQL, bookings)
 }
 
 func ids(ctx context.Context, db delivery.DB, sql string, args ...any) ([]uuid.UUID, error) {

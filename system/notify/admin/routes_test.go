@@ -1,30 +1,13 @@
 package admin
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/httpserver"
-	"mailproof/system/notify/dlq"
 )
-
-func TestReadinessHasTheKeyOfTheFirstRelease(t *testing.T) {
-	get := serve(t, Config{Checks: []Check{{Name: "marketing publisher", Ask: func(context.Context) error { return errors.New("away") }}}})
-	_, body := get("/readyz")
-	require.JSONEq(t, `{"marketing publisher":"away","bulk publisher":"away"}`, body)
-}
-
-func TestAReportHasTheFieldOfTheFirstRelease(t *testing.T) {
-	body, err := json.Marshal(failed{Done: &dlq.Report{Matched: 3, DeadLetters: dlq.Tally{Removed: 2}}})
-	require.NoError(t, err)
-	const tally = `{"removed":2,"republished":0,"kept":0,"unreadable":0}`
-	require.JSONEq(t, `{"error":"","done":{"matched":3,"refused":0,"skipped":0,"dry_run":false,"dead_letters":`+tally+`,"letters":`+tally+`}}`, string(body))
-}
 
 func TestWebhooksNeedNoToken(t *testing.T) {
 	withToken := httpserver.Config{Token: "0123456789abcdef"}
