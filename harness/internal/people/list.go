@@ -30,8 +30,10 @@ type list struct {
 	// valid are the readers of the valid lines. The first accepted of them stand before the first invalid line.
 	valid    []reader
 	accepted int
-	invalid  []int    // lines
-	warnings []string // words of some of them
+	// skipped counts the lines without consent, and skippedFirst those before the first invalid line.
+	skipped, skippedFirst int
+	invalid               []int    // lines
+	warnings              []string // words of some of them
 }
 
 // charset is how a list is saved.
@@ -41,7 +43,7 @@ type charset struct {
 	named string      // if the system must be told
 }
 
-func drawCharset(r *rand.Rand, json bool) charset {
+func drawCharset(r *rand.Rand) charset {
 	western := [][2]string{{"Zoë", "Müller"}, {"José", "O'Neil"}, {"Ann", "Smith"}}
 	all := append([][2]string{{"Thị Hoa", "Nguyễn"}, {"Анна", "Иванова"}, {"花子", "山田"}}, western...)
 	sets := []charset{
@@ -52,13 +54,11 @@ func drawCharset(r *rand.Rand, json bool) charset {
 		{unicode.UTF8BOM, all, "windows-1250"}, // the mark counts for more
 		{unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), all, ""},
 		{unicode.UTF16(unicode.BigEndian, unicode.UseBOM), all, ""},
-		{unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), all, ""},
-		{unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), all, ""},
+		{unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), all, "utf-16le"},
+		{unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), all, "utf-16be"},
 		{utf32.UTF32(utf32.LittleEndian, utf32.UseBOM), all, ""},
 		{charmap.Windows1250, [][2]string{{"Łukasz", "Żółć"}, {"Jiří", "Dvořák"}}, "windows-1250"},
-	}
-	if !json {
-		sets = append(sets, charset{charmap.Windows1252, western, ""}, charset{charmap.Windows1252, western, ""})
+		{charmap.Windows1252, western, "windows-1252"},
 	}
 	return pick(r, sets...)
 }
@@ -76,8 +76,8 @@ type writer struct {
 	readers int
 }
 
-func newWriter(r *rand.Rand, id string, json bool) *writer {
-	w := &writer{r: r, id: id, charset: drawCharset(r, json), list: list{query: url.Values{"template": {"offer"}}}}
+func newWriter(r *rand.Rand, id string) *writer {
+	w := &writer{r: r, id: id, charset: drawCharset(r), list: list{query: url.Values{"template": {"offer"}}}}
 	if w.charset.named != "" {
 		w.query.Set("encoding", w.charset.named)
 	}
@@ -88,11 +88,11 @@ func newWriter(r *rand.Rand, id string, json bool) *writer {
 func drawList(r *rand.Rand, id string) list {
 	switch r.IntN(6) {
 	case 0:
-		return newWriter(r, id, false).addresses()
+		return newWriter(r, id).addresses()
 	case 1, 2:
-		return newWriter(r, id, true).json()
+		return newWriter(r, id).json()
 	}
-	return newWriter(r, id, false).table()
+	return newWriter(r, id).table()
 }
 
 // reader draws one who differs from all others in each field.
@@ -142,6 +142,14 @@ func (w *writer) takes(r reader) {
 	}
 	if r.locale == "fr" {
 		w.warns(`locale "fr" has no template`)
+	}
+}
+
+// skips notes that the next line is valid, and that its reader gets no email.
+func (w *writer) skips() {
+	w.skipped++
+	if len(w.invalid) == 0 {
+		w.skippedFirst++
 	}
 }
 

@@ -2,6 +2,7 @@ package people
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -180,21 +181,21 @@ func (s *sheet) row(r reader, wrong bool) {
 	}
 	last, at := len(cells)-1, slices.IndexFunc(cells, func(cell string) bool { return strings.Contains(cell, "@") })
 	switch n := s.r.IntN(4); {
-	case !wrong && n == 0 && s.status != nil && s.status.unclear != "":
-		cells[last] = s.status.unclear
-		s.warns("does not stop the email")
 	case !wrong:
+		s.takes(meant)
+	case n == 0 && s.status != nil && s.status.unclear != "":
+		cells[last] = s.status.unclear
+		s.warns(strconv.Quote(s.status.unclear))
+		s.skips()
 	case n <= 1 && s.status != nil:
 		cells[last] = pick(s.r, s.status.left...)
+		s.skips()
 	case n == 2:
 		cells = append(cells, "one too many")
+		s.refuses()
 	default:
 		cells[at] = pick(s.r, s.misspelt(r.address), s.misspelt(r.address), "#N/A", "")
-	}
-	if wrong {
 		s.refuses()
-	} else {
-		s.takes(meant)
 	}
 	s.write(s.join(cells))
 }

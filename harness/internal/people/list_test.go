@@ -24,7 +24,7 @@ func dryRun(t *testing.T, templates *mail.Templates, l list) answer {
 		Common: contract.CampaignData{Headline: q("headline"), Text: q("text"), Link: q("link"), Locale: q("locale"), Name: q("name"), Fields: contract.Fields(q("fields"))},
 	}
 	receipt, refusal := campaign.Check(r, templates)
-	said, err := json.Marshal(object{"read": receipt.Read, "bad_lines": r.Report.BadLines, "warnings": r.Report.Warnings, "error": fmt.Sprint(refusal)})
+	said, err := json.Marshal(object{"read": receipt.Read, "opted_out": receipt.OptedOut, "bad_lines": r.Report.BadLines, "warnings": r.Report.Warnings, "error": fmt.Sprint(refusal)})
 	require.NoError(t, err)
 	if refusal != nil {
 		return answer{status: http.StatusBadRequest, text: string(said)}
@@ -41,7 +41,7 @@ func templates(t *testing.T) *mail.Templates {
 // A difference here would be a false alarm of the search, or a defect of the system.
 func TestDrawnListsAreReadAsTheyAreMeant(t *testing.T) {
 	all, valid, invalid := templates(t), 0, 0
-	for seed := range uint64(1500) {
+	for seed := range uint64(2000) {
 		l := drawList(rand.New(rand.NewPCG(seed, 0)), "list")
 		got, want := dryRun(t, all, l), l.checked()
 		require.True(t, want.met(got), "seed %d, %s\n%q\nmust have %s, has %s", seed, l.query.Encode(), l.body, want.text, got.text)
@@ -53,7 +53,7 @@ func TestDrawnListsAreReadAsTheyAreMeant(t *testing.T) {
 func TestDrawnAudiencesAreReadAsTheyAreMeant(t *testing.T) {
 	for seed := range 300 {
 		json := seed%3 == 0
-		a := drawAudience(newWriter(rand.New(rand.NewPCG(uint64(seed), 0)), "list", json), statusColumns()[seed%len(statusColumns())], json)
+		a := drawAudience(newWriter(rand.New(rand.NewPCG(uint64(seed), 0)), "list"), statusColumns()[seed%len(statusColumns())], json)
 		var report campaign.Report
 		var left []reader
 		in := campaign.AddressList{Lines: bytes.NewReader(a.body), Encoding: a.query.Get("encoding"), AddressColumn: a.query.Get("address_column")}

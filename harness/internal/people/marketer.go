@@ -67,14 +67,16 @@ func (p *Person) submit(id string, l list, dryRun, byCommand bool) step {
 // receipt is the answer to a list.
 type receipt struct {
 	Read, New, Known, Suppressed int
+	OptedOut                     int                  `json:"opted_out"`
 	BadLines                     []struct{ Line int } `json:"bad_lines"`
 }
 
 // checked is the answer to a dry run.
 func (l list) checked() wish {
-	return wish{fmt.Sprintf("%d valid lines, the invalid lines %v and the warnings %q", len(l.valid), l.invalid, l.warnings), func(a answer) bool {
+	return wish{fmt.Sprintf("%d recipients, %d skipped lines, the invalid lines %v and the warnings %q", len(l.valid), l.skipped, l.invalid, l.warnings), func(a answer) bool {
 		var r receipt
-		return a.final() && a.decode(&r) && a.done == (len(l.invalid) == 0) && r.Read == len(l.valid) && a.has(l.warnings...) &&
+		return a.final() && a.decode(&r) && a.done == (len(l.invalid) == 0) && a.has(l.warnings...) &&
+			r.Read == len(l.valid)+l.skipped && r.OptedOut == l.skipped &&
 			slices.EqualFunc(r.BadLines, l.invalid, func(bad struct{ Line int }, line int) bool { return bad.Line == line })
 	}}
 }
@@ -85,9 +87,10 @@ func (l list) sent() wish {
 	if len(l.invalid) > 0 {
 		stops = []string{fmt.Sprintf("line %d: ", l.invalid[0])}
 	}
-	return wish{fmt.Sprintf("%d accepted lines, and the error %q", l.accepted, stops), func(a answer) bool {
+	return wish{fmt.Sprintf("%d accepted lines, %d skipped ones, and the error %q", l.accepted, l.skippedFirst, stops), func(a answer) bool {
 		var r receipt
-		return a.decode(&r) && a.done == (stops == nil) && a.has(stops...) && r.Read == l.accepted && r.New+r.Known == r.Read
+		return a.decode(&r) && a.done == (stops == nil) && a.has(stops...) &&
+			r.New+r.Known == l.accepted && r.OptedOut == l.skippedFirst && r.Read == l.accepted+l.skippedFirst
 	}}
 }
 
@@ -134,6 +137,7 @@ func refusedLists() []refusedList {
 		{"email,name\nANN,\"Ann\"s\nANN,Bob\n", "", "wrong place"},
 		{"email,name\nANN,#REF!\n", "", "formula"},
 		{"email,name\nANN,\xc0\xed\xed\xe0\n", "", "not UTF-8"},
+		{"email,name\nANN,Zo\xeb\n", "", "--encoding"},
 		{"email,name\nANN," + strings.Repeat("n", 1<<20), "", "longer than"},
 		{`{"to":"ANN","data":{"name":"Zo` + "\xeb" + `"}}`, "", "not UTF-8"},
 		{`["Zo` + "\xeb" + `.ANN"]`, "", "not UTF-8"},

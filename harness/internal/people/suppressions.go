@@ -76,7 +76,7 @@ func ImportSuppressions(ctx context.Context, p *Person) {
 	var left, stay []reader
 	json := p.Rand.IntN(len(statusColumns()))
 	for i, status := range statusColumns() {
-		a := drawAudience(newWriter(p.Rand, fmt.Sprintf("%s.%d", p.ID, i), i == json), status, i == json)
+		a := drawAudience(newWriter(p.Rand, fmt.Sprintf("%s.%d", p.ID, i)), status, i == json)
 		p.expect(ctx, p.withFile(a.body, append([]string{"suppressions", "import"}, a.flags()...)...), a.imported(), p.leaving(a.left...)...)
 		left, stay = append(left, a.left...), append(stay, a.stay...)
 	}

@@ -73,7 +73,7 @@ func campaignSendCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&req.Common.Locale, "locale", "", "locale, for each line that has none")
 	f.StringVar(&req.Common.Name, "name", "", "name of the recipient, for each line that has none")
 	f.StringVar((*string)(&req.Common.Fields), "fields", "", `fields of your own template, for each line that lacks them: {"code":"SAVE20"}`)
-	f.StringVar(&req.Encoding, "encoding", "", "encoding of the list, such as windows-1250; default: UTF-8, UTF-16 or windows-1252")
+	f.StringVar(&req.Encoding, "encoding", "", "encoding of a list that is not UTF-8 and has no byte-order mark, such as windows-1252")
 	f.StringVar(&req.AddressColumn, "address-column", "", "name of the column of the addresses, if it is no usual one or there are two")
 	f.TimeVar(&sendAfter, "send-after", time.Time{}, []string{time.RFC3339}, "do not send before this time, such as 2026-12-24T08:00:00Z")
 	f.TimeVar(&expiresAt, "expires-at", time.Time{}, []string{time.RFC3339}, "do not send from this time on: emails that still wait become EXPIRED")

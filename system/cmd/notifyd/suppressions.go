@@ -68,7 +68,7 @@ type addressInput struct {
 func (in *addressInput) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&in.file, "file", "", "a list in any format of a campaign: CSV, TSV, plain addresses or JSON; - reads stdin")
-	f.StringVar(&in.list.Encoding, "encoding", "", "encoding of the list, such as windows-1250; default: UTF-8, UTF-16 or windows-1252")
+	f.StringVar(&in.list.Encoding, "encoding", "", "encoding of a list that is not UTF-8 and has no byte-order mark, such as windows-1252")
 	f.StringVar(&in.list.AddressColumn, "address-column", "", "name of the column of the addresses, if it is no usual one or there are two")
 }
 
@@ -165,6 +165,7 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import [ADDRESS...]", Short: "Suppress the addresses of the arguments, of --file or of stdin; safe to repeat",
 		Long: "Every valid address is suppressed, even if other lines are invalid. Those are named, and the command exits with 1.\n" +
+			"A line that is not in the list's encoding, or has a quote that is not closed, ends the reading.\n" +
 			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the recipient has unsubscribed.\n" +
 			"If a column looks like a status and is not understood, the list is refused: rename the column, or ignore it.\n" +
 			"A row keeps a known reason that it names, such as BOUNCE or COMPLAINT. The output of list is imported whole, with its hashes and times.",

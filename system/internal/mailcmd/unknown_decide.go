@@ -67,9 +67,10 @@ func (p Program) notSentCommand() *cobra.Command {
 // deciding makes cmd apply a decision to the emails of a file, or to named, which gets the argument as its key.
 func (p Program) deciding(decide decision, named *namedMail, cmd *cobra.Command) *cobra.Command {
 	var r dlq.Request
-	var file string
+	var file, encoding string
 	auditFlags(cmd, &r)
 	cmd.Flags().StringVar(&file, "file", "", fmt.Sprintf("file with entries of unknown list --json, or with one key per line; - is standard input; at most %d MiB", maxFileMiB))
+	cmd.Flags().StringVar(&encoding, "encoding", "", "encoding of a file that is not UTF-8 and has no byte-order mark, such as windows-1252")
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only print what would be done")
 	cmd.Args = cobra.MaximumNArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -85,7 +86,7 @@ func (p Program) deciding(decide decision, named *namedMail, cmd *cobra.Command)
 			named.Key = args[0]
 			return p.Dead(cmd, func(ctx context.Context, o dlq.Operator) error { return p.decideOne(ctx, o, decide, r, *named) })
 		}
-		mails, err := readMailFile(file, cmd.InOrStdin())
+		mails, err := readMailFile(file, encoding, cmd.InOrStdin())
 		if err != nil {
 			return fmt.Errorf("--file %s: %w", file, err)
 		}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"unicode/utf8"
 
 	"mailproof/internal/textfile"
 )
@@ -22,30 +21,32 @@ type namedMail struct {
 }
 
 // readMailFile reads the emails of a file, or of stdin for "-".
-func readMailFile(name string, stdin io.Reader) ([]namedMail, error) {
+func readMailFile(name, encoding string, stdin io.Reader) ([]namedMail, error) {
 	if name == "-" {
-		return readMails(stdin)
+		return readMails(stdin, encoding)
 	}
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	return readMails(f)
+	return readMails(f, encoding)
 }
 
 // readMails reads one key per line, or entries of "unknown list --json", in arrays or one after the other.
 // It drops repetitions.
-func readMails(in io.Reader) ([]namedMail, error) {
-	raw, err := io.ReadAll(io.LimitReader(textfile.UTF8(in), maxFileMiB<<20+1))
+func readMails(in io.Reader, encoding string) ([]namedMail, error) {
+	decoded, err := textfile.Strict(in, encoding)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := io.ReadAll(io.LimitReader(decoded, maxFileMiB<<20+1))
 	text := strings.TrimSpace(string(raw))
 	switch {
 	case err != nil:
 		return nil, err
 	case len(raw) > maxFileMiB<<20:
 		return nil, fmt.Errorf("it is larger than %d MiB: split it", maxFileMiB)
-	case !utf8.ValidString(text) || strings.ContainsRune(text, 0):
-		return nil, errors.New("it is not text: save it as UTF-8")
 	case strings.HasPrefix(text, "[") || strings.HasPrefix(text, "{"):
 		mails, err := parseEntries(text)
 		return distinct(mails), err

@@ -26,10 +26,16 @@ func TestEachFormOfAFileNamesTheSameEmails(t *testing.T) {
 		"":                                nil,
 		"[]\n":                            nil,
 	} {
-		got, err := readMails(strings.NewReader(text))
+		got, err := readMails(strings.NewReader(text), "")
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
+}
+
+func TestAFileIsReadInTheNamedEncoding(t *testing.T) {
+	got, err := readMails(strings.NewReader("# f\xfcr Anna\nticket:1"), "windows-1252")
+	require.NoError(t, err)
+	require.Equal(t, []namedMail{{Key: "ticket:1"}}, got)
 }
 
 func TestABrokenFileNamesNoEmail(t *testing.T) {
@@ -37,10 +43,11 @@ func TestABrokenFileNamesNoEmail(t *testing.T) {
 		"not valid JSON":     `{"dedupe_key": "ticket:1"} {"dedupe_key": "tick`,
 		"entry 2":            `[{"dedupe_key": "ticket:1"}, {"key": "ticket:2"}]`,
 		"entry 1":            `{"dedupe_key": "ticket:1", "token": "two"}`,
-		"not text":           "PK\x03\x04\x00",
+		"line 1: not UTF-8":  "PK\x03\x04\x00",
+		"line 2: not UTF-8":  "ticket:1\n# f\xfcr Anna",
 		"larger than 64 MiB": strings.Repeat("x", maxFileMiB<<20+1),
 	} {
-		got, err := readMails(strings.NewReader(text))
+		got, err := readMails(strings.NewReader(text), "")
 		require.ErrorContains(t, err, want)
 		require.Empty(t, got)
 	}

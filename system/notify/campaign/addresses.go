@@ -50,18 +50,28 @@ func (a AddressList) read(report *Report, each func(Line) error) error {
 	l, err := openLines(Request{
 		Lines: a.Lines, Encoding: a.Encoding, AddressColumn: a.AddressColumn, onlyAddresses: true, anyStatus: a.AnyStatus, ignoreColumns: a.IgnoreColumns,
 	}, n)
-	for err == nil {
-		var one Line
-		if one, err = l.next(); err == nil {
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	for {
+		one, err := l.next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if last, ok := errors.AsType[lastLine](err); ok {
+			report.bad(*last.LineError)
+			return fmt.Errorf("the list was not read beyond line %d: correct it, and repeat the command", last.Line)
+		}
+		if err == nil {
 			err = each(one)
 		} else {
 			err = report.passOver(err, n)
 		}
+		if err != nil {
+			return err
+		}
 	}
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
 }
 
 // parseAddress takes the address of a JSON object, whatever else it holds.

@@ -68,7 +68,7 @@ func TestImportTakesListsWithOtherColumns(t *testing.T) {
 		"email,Event\na@x.test,unsubscribe",
 		"email,Accepts Email Marketing,Accepts SMS Marketing,Tax Exempt\na@x.test,no,yes,no",
 		"email,OPTIN_TIME,UNSUB_TIME\na@x.test,2025-01-01,2026-01-01",
-		"email,Statut\na@x.test,D\xe9sabonn\xe9",
+		"email,Statut\na@x.test,Désabonné",
 	} {
 		taken, said := imported(AddressList{}, list)
 		assert.Equal(t, "a@x.test", taken, "%s: %s", list, said)

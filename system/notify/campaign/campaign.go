@@ -143,8 +143,7 @@ type Request struct {
 	Lines io.Reader
 	// Common has the value of each field that a line leaves empty.
 	Common contract.CampaignData
-	// Encoding of a list without a byte order mark, such as windows-1250. Empty: UTF-8,
-	// UTF-16 or, in a table, windows-1252.
+	// Encoding of a list without a byte order mark, such as windows-1250. Empty: UTF-8.
 	Encoding string
 	// AddressColumn names the column of the addresses. Empty: it has a usual name.
 	AddressColumn string
@@ -197,7 +196,7 @@ type Receipt struct {
 	Known    int    `json:"known"`
 	// Suppressed addresses get no email; each counts once. Their rows are CANCELLED.
 	Suppressed int `json:"suppressed,omitempty"`
-	// OptedOut lines are skipped, because the list marks them so. They count as Read, and get no row.
+	// OptedOut lines are skipped, because the list does not show that they may get marketing. They count as Read, and get no row.
 	OptedOut int `json:"opted_out,omitempty"`
 }
 
@@ -301,6 +300,7 @@ func (in *intake) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	defer lines.close()
 	// Finish the batches that were read, even if the caller disconnects. Each step has
 	// its own time limit.
 	group, carry := errgroup.WithContext(context.WithoutCancel(ctx))

@@ -135,7 +135,7 @@ func (r Request) importReaders(columns []column) ([]statusReader, error) {
 // secondOpinion reads a column beside a known status. It suppresses nobody, but can dispute that a reader is
 // subscribed. It reads any column, because [status.suggestsLeft] finds a complaint by the cell alone.
 func secondOpinion(column string) statusReader {
-	read := campaignReaderOf(column)
+	read := crmReaderOf(column)
 	switch {
 	case read != nil:
 	case matches(endColumn)(column):
@@ -184,7 +184,7 @@ func (t *table) useImportStatus(to int, r Request) error {
 			continue
 		}
 		for i := range columns {
-			columns[i].cells = append(columns[i].cells, statusCell(cells, i))
+			columns[i].cells = append(columns[i].cells, cellAt(cells, i))
 		}
 	}
 	readers, err := r.importReaders(slices.Delete(columns, to, to+1))

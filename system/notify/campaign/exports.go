@@ -6,34 +6,24 @@ import (
 	"strings"
 )
 
-// missingMarks are what databases, data frames and scripts write for a missing value. They only cause a warning, and
-// their case counts: Null, Nan and Na are also names.
-var missingMarks = strings.Fields(`NULL Null null \N (null) (NULL) [NULL] [null] <null> nil <nil> None (none) undefined
-	NaN nan NaT NA <NA> N/A n/a #N/A (blank) (empty)`)
+// nullMarks are what databases and data frames write for an empty cell. Their case counts: Null and Nan are names.
+var nullMarks = strings.Fields(`NULL null \N (null) (NULL) [NULL] [null] <null> <nil> NaN nan NaT <NA>`)
 
-func isMissingMark(cell string) bool { return slices.Contains(missingMarks, trim(cell)) }
+// missingMarks mean the same in a name or an opt-out. Elsewhere they may be meant, as in "Allergies: None".
+var missingMarks = strings.Fields(`None (none) undefined NA N/A n/a #N/A (blank) (empty)`)
 
-// warnOfMissingMarks looks at the values of a line that its email may show.
-func (l *lines) warnOfMissingMarks(one Line) {
-	check := func(field, value string) {
-		if isMissingMark(value) {
-			l.notes.line(one.number, fmt.Sprintf("%s has %s, which the email shows as it is: if it marks a missing value, remove it", field, trim(value)))
-		}
+func isEmpty(cell string) bool { return !filled(cell) || slices.Contains(nullMarks, trim(cell)) }
+
+func isMissingMark(cell string) bool {
+	return slices.Contains(nullMarks, trim(cell)) || slices.Contains(missingMarks, trim(cell))
+}
+
+// realName returns "" for a name such as None, or "NULL NULL" of two columns that were joined.
+func realName(name string) string {
+	if every(strings.Fields(name), isMissingMark) {
+		return ""
 	}
-	for part := range strings.FieldsSeq(one.Data.Name) { // it may be made of two columns
-		check("the name", part)
-	}
-	check("the headline", one.Data.Headline)
-	check("the text", one.Data.Text)
-	if one.Data.Fields == "" {
-		return
-	}
-	values, _ := one.Data.Fields.Decode() // the line is valid
-	for _, field := range l.templateFields {
-		if value, isText := values[field].(string); isText {
-			check("the field "+field, value)
-		}
-	}
+	return name
 }
 
 // warnOfSecondSeparator finds the header email,name;;; of a file that a spreadsheet has read as one column and saved.
@@ -54,7 +44,7 @@ type flagColumn struct {
 func (t *table) watchFlags(cells []string) {
 	remaining := t.flags[:0]
 	for _, flag := range t.flags {
-		cell := statusCell(cells, flag.index)
+		cell := cellAt(cells, flag.index)
 		if filled(cell) && !isMissingMark(cell) {
 			if _, ok := parseBool(cell); !ok {
 				continue

@@ -31,7 +31,24 @@ func TestOptedOutReadersAreSkippedAndCounted(t *testing.T) {
 		{"Status", "active", "Do not contact"},
 		{"state", "Ohio", "unsubscribed"},
 		{"Marketing contact status", "Marketing contact", "Non-marketing contact"},
-		{"Marketing contact status", "", "unsubscribed"},
+		{"Marketing contact status", "Marketing contact", ""},
+		{"Accepts Email Marketing", "yes", "no"},
+		{"accepts_marketing", "true", ""},
+		{"accepts_marketing", "true", "NULL"},
+		{"accepts_marketing", "true", `\N`},
+		{"Marketing Consent", "granted", "withdrawn"},
+		{"Marketing Consent", "1", "-1"},
+		{"Email Marketing Status", "subscribed", "pending"},
+		{"Newsletter", "ja", "nee"},
+		{"Unsubscribed", "NaN", "later"},
+		{"Do Not Email", "", "active"},
+		{"UNSUB_TIME", "0000-00-00 00:00:00", "2026-01-02"},
+		{"unsubscribed_at", "never", "last week"},
+		{"Status", "subscribed", "cleaned"},
+		{"Status", "subscribed", ""},
+		{"Status", "1", "0"},
+		{"Status", "gold", "blocked"},
+		{"State", "active", "inactive"},
 		{"Consent", "yes", "no"},
 		{"Newsletter", "true", "false"},
 		{"Opt-in", "1", "0"},
@@ -72,23 +89,45 @@ func TestImportReadsTheValuesOfPostgres(t *testing.T) {
 	}
 }
 
-func TestWarningsAboutAnExport(t *testing.T) {
-	t.Parallel()
+func newsTemplate(t *testing.T) *mail.Templates {
+	t.Helper()
 	dir := t.TempDir()
-	const news = `{{define "subject"}}News{{end}}{{define "body"}}{{.Name}} {{optional . "city"}} {{.Unsubscribe}}{{end}}`
+	const news = `{{define "subject"}}News{{end}}{{define "body"}}{{.Name}} {{optional . "first_name"}} {{optional . "city"}} {{.Unsubscribe}}{{end}}`
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "news.en.txt"), []byte(news), 0o600))
 	templates, err := mail.LoadTemplates(dir)
 	require.NoError(t, err)
+	return templates
+}
+
+func TestMarksOfMissingValuesAreEmptyCells(t *testing.T) {
+	t.Parallel()
+	templates := newsTemplate(t)
+	for body, want := range map[string]contract.CampaignData{
+		"email,first_name,last_name\na@x.test,Ann,NULL":        {Name: "Ann", Fields: `{"first_name":"Ann"}`},
+		"email,first_name,City\na@x.test,None,None":            {Fields: `{"city":"None"}`},
+		"email,name,City,link,text\na@x.test,\\N,NaN,NULL,\\N": {},
+		"email,name\na@x.test,None None":                       {},
+		"email,name,City\na@x.test,Nan Null,NA":                {Name: "Nan Null", Fields: `{"city":"NA"}`},
+		`{"to":"a@x.test","data":{"name":"undefined"}}`:        {},
+	} {
+		r := request(body)
+		r.Template, r.templates = "news", templates
+		l, err := openLines(r, &notes{})
+		require.NoError(t, err, body)
+		one, err := l.next()
+		require.NoError(t, err, body)
+		assert.Equal(t, want, one.Data, body)
+	}
+}
+
+func TestWarningsAboutAnExport(t *testing.T) {
+	t.Parallel()
+	templates := newsTemplate(t)
 	for _, c := range []struct{ body, warning string }{
 		{"email,Weekly\na@x.test,t\nb@x.test,NULL\nc@x.test,f", `"Weekly" has only yes and no`},
 		{"email,SMS Opt Out\na@x.test,true", `"SMS Opt Out" has only yes and no`},
 		{"email,Weekly\n" + strings.Repeat("a@x.test,\n", headRows) + "b@x.test,x", `"Weekly" has only yes and no`},
 		{"email,No. Emails\n" + strings.Repeat("a@x.test,1\n", headRows) + "b@x.test,2", ""},
-		{"email,first_name,last_name\na@x.test,Ann,NULL", "line 2: the name has NULL"},
-		{"email\tname\na@x.test\t\\N", `line 2: the name has \N`},
-		{"email,City\na@x.test,NaN", "line 2: the field city has NaN"},
-		{`{"to":"a@x.test","data":{"name":"undefined"}}`, "line 1: the name has undefined"},
-		{"email,name,phone\na@x.test,Nan Li,NULL", ""},
 		{"email,name;;;\na@x.test,Ann;;;", `the header ends in ";;;"`},
 	} {
 		r := list(c.body)

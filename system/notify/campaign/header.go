@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -33,7 +32,7 @@ type columns struct {
 	names, keys []string
 	fields      []field
 	own         []string       // the template's own field that each column fills, or ""
-	status      []statusReader // nil for most columns
+	status      []statusReader // of an import; nil for most columns
 }
 
 // key is a column's name without case, accents, blanks and punctuation.
@@ -129,7 +128,7 @@ func (t *table) isSeparator(r rune) bool { return r == '"' || strings.ContainsRu
 
 func (t *table) hasAddress(r row) bool {
 	return slices.ContainsFunc(strings.FieldsFunc(r.text, t.isSeparator), func(cell string) bool {
-		_, _, err := recipient(strings.ToValidUTF8(cell, "x"))
+		_, _, err := recipient(cell)
 		return err == nil
 	})
 }
@@ -141,9 +140,6 @@ func (t *table) candidate(i int, sep, chosen string) candidate {
 	c.names, _ = t.cells(t.head[i], sep) // then it is no header
 	anyBelow := slices.ContainsFunc(t.head[i+1:], func(r row) bool { return strings.Contains(r.text, "@") })
 	for col, name := range c.names {
-		if !utf8.ValidString(name) {
-			name, _ = western(name)
-		}
 		if c.names[col] = trim(name); c.names[col] != "" {
 			c.width++
 		}
@@ -233,9 +229,8 @@ func (t *table) useColumns(to int, r Request) error {
 	c.fields = make([]field, len(c.names))
 	for _, name := range c.names {
 		c.keys = append(c.keys, key(name))
-		c.status = append(c.status, campaignReaderOf(name))
 	}
-	c.fields[to], c.status[to] = fieldTo, nil
+	c.fields[to] = fieldTo
 	if r.onlyAddresses {
 		c.own = make([]string, len(c.names))
 		return t.useImportStatus(to, r)
@@ -261,7 +256,7 @@ func (t *table) useColumns(to int, r Request) error {
 	for i, name := range c.names {
 		if c.fields[i] == unused && c.own[i] == "" && name != "" {
 			ignored = append(ignored, name)
-			if c.status[i] == nil {
+			if kindOf(name) == unrelatedColumn {
 				t.flags = append(t.flags, flagColumn{index: i})
 			}
 		}
@@ -269,7 +264,8 @@ func (t *table) useColumns(to int, r Request) error {
 	if len(ignored) > 0 {
 		t.notes.add(fmt.Sprintf("these columns are not in the emails: %.60q", ignored[:min(len(ignored), 100)]))
 	}
-	return nil
+	t.gates = gatesOf(c.names, to)
+	return t.settleGates()
 }
 
 // useOwnFields gives {{.first_name}} the column "First Name".

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
 )
 
 // parser reads one JSON object.
@@ -40,9 +39,6 @@ func parse(raw string) (l Line, err error) {
 }
 
 func decodeOne(raw string, into any) error {
-	if !utf8.ValidString(raw) { // encoding/json would replace what it cannot read
-		return errNotUTF8
-	}
 	dec := json.NewDecoder(strings.NewReader(raw))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(into); err != nil {
@@ -116,7 +112,7 @@ func (v *values) next() (one Line, err error) {
 		}
 		return one, v.failure(err)
 	}
-	if raw[0] == '"' && utf8.Valid(raw) {
+	if raw[0] == '"' {
 		err = json.Unmarshal(raw, &one.To)
 	} else {
 		one, err = v.parse(string(raw))
@@ -140,6 +136,8 @@ func (v *values) end() error {
 
 func (v *values) failure(err error) error {
 	switch {
+	case v.text.encodingError() != nil:
+		return v.text.encodingError()
 	case v.text.in.broken():
 		return brokeOff(v.line()-1, v.text.in.err)
 	case errors.Is(err, errEntryTooLong):

@@ -69,16 +69,17 @@ type lines struct {
 	read    format
 	seen    bool // a recipient, valid or not
 
-	optedOut       int // the lines that were skipped
-	templateFields []string
+	optedOut int   // the lines that were skipped
+	spool    spool // of a table
 }
 
+// openLines returns lines that the caller must close.
 func openLines(r Request, n *notes) (*lines, error) {
 	t, err := openText(r.Lines, r.Encoding)
 	if err != nil {
 		return nil, err
 	}
-	l := &lines{request: r, notes: n, templateFields: r.templates.Fields(r.Template)}
+	l := &lines{request: r, notes: n}
 	object := parse
 	if r.onlyAddresses {
 		object = r.parseAddress
@@ -91,7 +92,9 @@ func openLines(r Request, n *notes) (*lines, error) {
 	case len(start) == 2 && start[0] == '[' && strings.Contains("{\"]\r\n", start[1:]):
 		l.read = jsonValues(t, object, true)
 	default:
-		l.read, err = openTable(t, r, n)
+		if l.read, err = openTable(t, r, n, &l.spool); err != nil {
+			l.close()
+		}
 		return l, err
 	}
 	if r.onlyAddresses && !r.anyStatus {
@@ -99,6 +102,8 @@ func openLines(r Request, n *notes) (*lines, error) {
 	}
 	return l, err
 }
+
+func (l *lines) close() { l.spool.close() }
 
 var errNoRecipients = fmt.Errorf("%w: the list has no recipients", ErrInvalid)
 
@@ -159,7 +164,7 @@ func (l *lines) complete(one *Line) error {
 	if one.To = to; l.request.onlyAddresses {
 		return nil
 	}
-	d.Name = cmp.Or(d.Name, name, common.Name)
+	d.Name = cmp.Or(realName(d.Name), realName(name), common.Name)
 	d.Headline = cmp.Or(d.Headline, common.Headline)
 	d.Text = cmp.Or(d.Text, common.Text)
 	d.Link = cmp.Or(trim(d.Link), trim(common.Link))
@@ -201,7 +206,6 @@ func (l *lines) warn(one Line) {
 	if strings.ContainsRune(d.Name+d.Headline+d.Text, '\ufffd') {
 		l.notes.line(one.number, "a letter was lost when the list was saved (U+FFFD)")
 	}
-	l.warnOfMissingMarks(one)
 	if d.Locale == "" {
 		return
 	}

@@ -62,8 +62,6 @@ func TestTheSameListInEachForm(t *testing.T) {
 		"Excel":              bom + "To;Name\r\na@x.test;Anna Müller\r\n;\r\nb@x.test\r\n;\r\n",
 		"sep line":           "sep=|\n" + strings.ReplaceAll(csv, ",", "|"),
 		"Unicode text":       encoded(t, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), strings.ReplaceAll(csv, ",", "\t")),
-		"UTF-16, no mark":    encoded(t, unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), csv),
-		"windows-1252":       encoded(t, charmap.Windows1252, csv),
 		"titles":             "Email list, spring\nMade by boss@x.test on Monday,\n\n" + csv,
 		"joined files":       "email,name\na@x.test,Anna Müller\n" + bom + "email,name\nb@x.test,",
 		"Mailchimp":          "\"Email Address\",\"First Name\",\"Last Name\",NOTES\na@x.test,Anna,Müller,\"x\n\"\"y\"\"\"\nb@x.test,,,\n",
@@ -126,7 +124,6 @@ func TestListsThatAreNotGuessedAt(t *testing.T) {
 		{"email,name\na@x.test,\"Anna\nb@x.test,Bob", "line 2: a cell begins with a quote"},
 		{"email,name\na@x.test,\"Anna\nb@x.test,Bob\"", "line 2: the name holds other rows"},
 		{"email,name\na@x.test,#N/A", "error of a formula"},
-		{"email,Accepts Email Marketing\na@x.test,no", "no marketing"},
 		{encoded(t, charmap.Windows1251, "email;name\na@x.test;Иван"), "--encoding"},
 		{encoded(t, charmap.Windows1250, "email;name\na@x.test;Wałęsa"), "--encoding"},
 		{encoded(t, charmap.Macintosh, "email;name\na@x.test;Müller"), "--encoding"},
@@ -266,13 +263,35 @@ func TestACampaignWithoutEmailsHasAWarning(t *testing.T) {
 	require.Empty(t, stateOf("fix", delivery.CampaignState{Total: 1}).Warning)
 }
 
-func TestUTF16WithoutAMarkMayBeginInAnyScript(t *testing.T) {
+func TestNoEncodingIsGuessed(t *testing.T) {
 	t.Parallel()
-	for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
-		for _, name := range []string{"Анна", "山田"} {
-			got, err := readAll(list(encoded(t, unicode.UTF16(order, unicode.IgnoreBOM), name+" <a@x.test>\n")))
-			require.NoError(t, err)
-			require.Equal(t, []string{"a@x.test|" + name + "|H|T"}, got)
-		}
+	unmarked := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+	for _, c := range []struct {
+		body, encoding string
+		line           int
+	}{
+		{encoded(t, charmap.Windows1252, "email;name\r\nb@x.test;Bob\r\na@x.test;Müller"), "windows-1252", 3},
+		{encoded(t, charmap.Windows1254, "email,name\na@x.test,Ayşe Yılmaz"), "windows-1254", 2},
+		{encoded(t, charmap.Windows1252, "email,Straße\na@x.test,"), "windows-1252", 1},
+		{encoded(t, charmap.Windows1252, "email,unused\n"+strings.Repeat("b@x.test,\n", 2*headRows)+"a@x.test,é"), "latin1", 2*headRows + 2},
+		{encoded(t, charmap.Windows1252, "[\n\"Zoë <a@x.test>\"]"), "windows-1252", 2},
+		{encoded(t, unmarked, "email,name\na@x.test,Ann"), "utf-16le", 1},
+		{encoded(t, unmarked, `{"to":"a@x.test"}`), "utf-16le", 1},
+		{encoded(t, unmarked, `["a@x.test"]`), "utf-16le", 1},
+	} {
+		got, err := readAll(list(c.body))
+		require.ErrorContains(t, err, fmt.Sprintf("line %d: not UTF-8", c.line), "%.80q", c.body)
+		require.ErrorContains(t, err, "--encoding")
+		require.NotContains(t, fmt.Sprint(got), "a@x.test")
+
+		taken, said := imported(AddressList{}, c.body)
+		require.NotContains(t, taken, "a@x.test")
+		require.Contains(t, said, fmt.Sprintf("not read beyond line %d", c.line))
+
+		r := list(c.body)
+		r.Encoding = c.encoding
+		got, err = readAll(r)
+		require.NoError(t, err)
+		require.Contains(t, fmt.Sprint(got), "a@x.test")
 	}
 }

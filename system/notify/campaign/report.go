@@ -75,6 +75,10 @@ func check(ctx context.Context, r Request, now time.Time, suppressions Suppressi
 		return receipt, err
 	}
 	l, err := openLines(r, n)
+	if err != nil {
+		return receipt, err
+	}
+	defer l.close()
 	var first *LineError
 	counts := tally{store: suppressions, notes: n}
 	for err == nil {
@@ -93,9 +97,7 @@ func check(ctx context.Context, r Request, now time.Time, suppressions Suppressi
 	receipt.New = counts.all.count - counts.existing.count
 	receipt.Known = receipt.Read - receipt.New
 	receipt.Suppressed = counts.suppressed.count
-	if l != nil {
-		l.countOptedOut(&receipt)
-	}
+	l.countOptedOut(&receipt)
 	switch {
 	case !errors.Is(err, io.EOF):
 		return receipt, err

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"mailproof/system/delivery"
 )
@@ -30,10 +29,6 @@ var (
 	leftColumn       = oneOf(`(is)?unsubscribed optout optedout abgemeldet`)
 	subscribedColumn = oneOf(`(is)?subscribed accepts(email)?marketing angemeldet newsletter (email)?(marketing|newsletter)?(consent|opt(ed)?in)`)
 	statusColumn     = oneOf(`(email)?(marketing|newsletter|subscription|subscriber|contact|member|consent|optin|anmelde)?(status|statut|estado) subscription`)
-	// bindingColumn are those of the above that can make a campaign's row invalid. With the others it is skipped,
-	// because a list that a release has sent must stay valid.
-	bindingColumn = oneOf(`unsubtime cleantime unsubscribedat unsubscribedate abgemeldet(am)? (is)?(un)?subscribed opt(ed)?out
-		accepts(email)?marketing angemeldet \w*(status|statut|estado)`)
 
 	yesValue        = oneOf(`yes y true 1 x ja wahr oui si`)
 	noValue         = oneOf(`no n false 0 nein falsch non`)
@@ -44,7 +39,7 @@ var (
 	refusedCode = regexp.MustCompile(`^\s*5(\d\d|\.\d\.\d{1,3})\s*$`)
 )
 
-// Columns and values of databases and CRMs. They make no row invalid, for the same reason.
+// Columns and values of databases and CRMs.
 var (
 	crmLeftColumn = oneOf(`(person|hs)?(has|is)?` + topic + `*(unsub(scribed?)?|opt(ed)?out|suppressed|bl[ao]cklisted)(of|from)?` + topic + `*(flag|c)?
 		(is)?(donot|dont)(allow|send)?(` + topic + `+|contact|market)(flag|c)? no(email|marketing|newsletter) dnc`)
@@ -87,8 +82,8 @@ func readerOf(column string) statusReader {
 	return nil
 }
 
-// campaignReaderOf also knows the columns of CRMs. An import, which suppresses an address for good, asks about those.
-func campaignReaderOf(column string) statusReader {
+// crmReaderOf also knows the columns of CRMs. They are not enough for an import, which suppresses an address for good.
+func crmReaderOf(column string) statusReader {
 	if read := readerOf(column); read != nil {
 		return read
 	}
@@ -247,59 +242,26 @@ func checkLeft(statuses []status) error {
 	return doubt
 }
 
-// isBinding reports that both the column and the value can make a campaign's row invalid.
-func (s status) isBinding() bool {
-	return bindingColumn.MatchString(key(s.column)) && readerOf(s.column) != nil && !isCRMValue(s.cell)
-}
-
-// errOptedOut stands for a row that is valid, and gets no email.
-var errOptedOut = errors.New("the recipient has opted out")
-
-// checkSubscribed refuses a reader who has left, or returns [errOptedOut]. It warns of each value that it does not know.
-func checkSubscribed(statuses []status, n *notes, line int) error {
-	for _, s := range statuses {
-		if s.says == left && s.isBinding() {
-			return fmt.Errorf("column %q says that this recipient must get no marketing: remove the row", s.column)
-		}
-	}
-	for _, s := range statuses {
-		if s.says == left {
-			n.line(line, fmt.Sprintf("skipped: column %.60q says that the recipient wants no marketing", s.column))
-			return errOptedOut
-		}
-	}
-	for _, s := range statuses {
-		if s.says == unclear {
-			n.line(line, fmt.Sprintf("column %s, which is not known to mean subscribed, and does not stop the email", s))
-		}
-	}
-	return nil
-}
-
 func (t *table) checkStatus(one *Line, cells []string) error {
+	if !t.onlyAddresses {
+		return t.checkConsent(cells, one.number)
+	}
 	var statuses []status
 	for i, read := range t.columns.status {
 		if read == nil {
 			continue
 		}
-		cell := statusCell(cells, i)
+		cell := cellAt(cells, i)
 		statuses = append(statuses, status{t.columns.names[i], cell, read(cell)})
 	}
-	if t.onlyAddresses {
-		one.suppression.Reason = reasonOf(statuses)
-		return checkLeft(statuses)
-	}
-	return checkSubscribed(statuses, t.notes, one.number)
+	one.suppression.Reason = reasonOf(statuses)
+	return checkLeft(statuses)
 }
 
-// statusCell returns cell i in UTF-8, or "" of a short row.
-func statusCell(cells []string, i int) string {
+// cellAt returns "" of a short row.
+func cellAt(cells []string, i int) string {
 	if i >= len(cells) {
 		return ""
 	}
-	if utf8.ValidString(cells[i]) {
-		return cells[i]
-	}
-	cell, _ := western(cells[i]) // if that is wrong, it is no known value
-	return cell
+	return cells[i]
 }

@@ -32,13 +32,3 @@ func TestOnlyReadersWhoHaveLeftAreImported(t *testing.T) {
 		require.Equal(t, 1, n, list)
 	}
 }
-
-func TestACampaignNamesTheStatusesThatItDoesNotKnow(t *testing.T) {
-	t.Parallel()
-	r := list("email,Status\na@x.test,inactive\nb@x.test,Abgemeldet\nc@x.test,inactive\nd@x.test,active\n")
-	receipt, err := Check(r, nil)
-	require.ErrorContains(t, err, "invalid lines: 1, the first is line 3")
-	require.Equal(t, 3, receipt.Read)
-	require.Contains(t, fmt.Sprint(r.Report.Warnings), `line 2 and 1 more: column "Status" is "inactive"`)
-	require.NotContains(t, fmt.Sprint(r.Report.Warnings), `"active"`)
-}

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"mailproof/system/contract"
 	"mailproof/system/internal/address"
@@ -33,19 +32,25 @@ type table struct {
 	notes   *notes
 	seps    string // that may divide the cells; one once it is known
 	head    []row  // read ahead
-	headErr error  // what ended the head early
+	spool   *spool // the rows that were read ahead after the head
+	headErr error  // what ended the reading ahead early
 	columns columns
+	gates   []gate
 	flags   []flagColumn
 	buffer  *bufio.Reader // spares encoding/csv a new one for each row
 
 	onlyAddresses bool // see [AddressList]
 }
 
-func openTable(t *text, r Request, n *notes) (format, error) {
-	tb := &table{text: t, notes: n, seps: separators, buffer: bufio.NewReader(nil), onlyAddresses: r.onlyAddresses}
+func openTable(t *text, r Request, n *notes, s *spool) (format, error) {
+	tb := &table{text: t, notes: n, spool: s, seps: separators, buffer: bufio.NewReader(nil), onlyAddresses: r.onlyAddresses}
 	tb.readHead()
 	if errors.Is(tb.headErr, ErrBody) {
 		return nil, tb.headErr
+	}
+	if tb.headErr != nil && t.encodingError() != nil { // the header may be in the part that cannot be read
+		tb.head = nil
+		return tb.next, nil
 	}
 	if err := tb.findHeader(r); err != nil {
 		return nil, err
@@ -148,6 +153,9 @@ func (t *table) nextRow() (row, error) {
 		t.head = t.head[1:]
 		return r, nil
 	}
+	if t.spool.rows > 0 {
+		return t.spool.take()
+	}
 	if t.headErr != nil {
 		return row{}, t.headErr
 	}
@@ -194,7 +202,7 @@ func (t *table) onlyCell(r row) (string, error) {
 	if strings.Count(cell, "@") == 1 && strings.ContainsAny(strings.ReplaceAll(before, ", ", ""), t.seps) {
 		return "", errors.New("more than an address: remove the rest, or name the columns in a first row such as email,name")
 	}
-	return t.decode(cell, r.number)
+	return cell, nil
 }
 
 func filled(cell string) bool { return trim(cell) != "" }
@@ -222,11 +230,8 @@ func (t *table) fill(one *Line, r row) error {
 		if f == unused && c.own[i] == "" {
 			continue
 		}
-		if v[f], err = t.decode(cell, r.number); err != nil {
+		if v[f], err = c.value(i, cell); err != nil {
 			return err
-		}
-		if v[f] = strings.TrimSpace(v[f]); formulaError.MatchString(v[f]) {
-			return fmt.Errorf("column %q holds the error of a formula, %s", c.names[i], v[f])
 		}
 		if c.own[i] != "" && v[f] != "" {
 			own[c.own[i]] = v[f]
@@ -245,6 +250,20 @@ func (t *table) fill(one *Line, r row) error {
 	return err
 }
 
+// value returns what a cell of column i means, which is "" for a mark such as NULL.
+func (c columns) value(i int, cell string) (string, error) {
+	cell = strings.TrimSpace(cell)
+	switch {
+	case formulaError.MatchString(cell):
+		return "", fmt.Errorf("column %q holds the error of a formula, %s", c.names[i], cell)
+	case isEmpty(cell):
+		return "", nil
+	case slices.Contains([]field{fieldName, fieldFirst, fieldLast}, c.fields[i]):
+		return realName(cell), nil
+	}
+	return cell, nil
+}
+
 // fullName knows that beside a first name, "Name" may be the whole name or the last.
 func fullName(v [fields]string) string {
 	first, name := v[fieldFirst], v[fieldName]
@@ -255,20 +274,4 @@ func fullName(v [fields]string) string {
 		return name
 	}
 	return strings.TrimSpace(first + " " + name)
-}
-
-var errNotUTF8 = errors.New(`not UTF-8: save the list as UTF-8, or name its encoding with --encoding (over HTTP: encoding)`)
-
-// decode returns a cell in UTF-8.
-func (t *table) decode(cell string, number int) (string, error) {
-	if utf8.ValidString(cell) {
-		t.text.known = t.text.known || utf8.RuneCountInString(cell) < len(cell)
-		return cell, nil
-	}
-	decoded, plausible := western(cell)
-	if t.text.known || !plausible {
-		return "", errNotUTF8
-	}
-	t.notes.line(number, "not UTF-8, read as windows-1252: if that is wrong, name the encoding with --encoding (over HTTP: encoding)")
-	return decoded, nil
 }

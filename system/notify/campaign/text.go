@@ -6,14 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
+	"mailproof/internal/textfile"
 )
 
 const bom = "\ufeff"
@@ -34,51 +29,27 @@ func (in *input) Read(p []byte) (n int, err error) {
 
 func (in *input) broken() bool { return in.err != nil && !errors.Is(in.err, io.EOF) }
 
-// text is a list in UTF-8 or, if not known, in the bytes that it came in.
+// text is a list in UTF-8.
 type text struct {
 	*bufio.Reader
 	in     *input
-	known  bool // the encoding was named, or the list has shown it
 	scan   *bufio.Scanner
 	number int // of the last line that was read
 }
 
-func encodingNamed(name string) (encoding.Encoding, error) {
-	enc, err := htmlindex.Get(name)
-	if err != nil {
-		return nil, fmt.Errorf("%w: unknown encoding %q, use a name such as utf-8, windows-1250 or macintosh", ErrInvalid, name)
-	}
-	return enc, nil
-}
-
-// openText decodes r. A byte order mark counts for more than the encoding that was named.
-func openText(r io.Reader, named string) (*text, error) {
-	t := &text{in: &input{r: r}, known: true}
-	t.Reader = bufio.NewReader(t.in)
-	peeked, _ := t.Peek(5) // input repeats the error
-	start := string(peeked)
-	if err := refuseOtherFormats(start); err != nil {
+// openText decodes r: see [textfile.Strict].
+func openText(r io.Reader, encoding string) (*text, error) {
+	raw := bufio.NewReader(&input{r: r})
+	start, _ := raw.Peek(5) // input repeats the error
+	if err := refuseOtherFormats(string(start)); err != nil {
 		return nil, err
 	}
-	enc := wideEncoding(start)
-	if enc == nil && !strings.HasPrefix(start, "{") && !strings.HasPrefix(start, bom) { // JSON lines may come slowly
-		peeked, _ = t.Peek(t.Size())
-		enc = utf16Around(peeked)
+	decoded, err := textfile.Strict(raw, encoding)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	switch {
-	case strings.HasPrefix(start, bom):
-		_, _ = t.Discard(len(bom)) // it is in the buffer
-	case enc == nil && named != "":
-		var err error
-		if enc, err = encodingNamed(named); err != nil {
-			return nil, err
-		}
-	case enc == nil:
-		t.known = false
-	}
-	if enc != nil && enc != unicode.UTF8 {
-		t.Reader = bufio.NewReader(enc.NewDecoder().Reader(t.Reader))
-	}
+	t := &text{in: &input{r: decoded}}
+	t.Reader = bufio.NewReader(t.in)
 	t.scan = bufio.NewScanner(t.Reader)
 	t.scan.Buffer(make([]byte, 0, 4096), maxLine)
 	t.scan.Split(t.splitLines)
@@ -102,30 +73,13 @@ func refuseOtherFormats(start string) error {
 	return nil
 }
 
-// wideEncoding knows UTF-16 and UTF-32 by the byte order mark, and UTF-16 also by a first character in ASCII.
-func wideEncoding(start string) encoding.Encoding {
-	switch {
-	case len(start) < 2:
+// encodingError returns the line that is no text, or nil if the reading has not come to one.
+func (t *text) encodingError() error {
+	bad, ok := errors.AsType[*textfile.EncodingError](t.in.err)
+	if !ok {
 		return nil
-	case strings.HasPrefix(start, "\xff\xfe\x00\x00"), strings.HasPrefix(start, "\x00\x00\xfe\xff"):
-		return utf32.UTF32(utf32.LittleEndian, utf32.UseBOM)
-	case start[:2] == "\xff\xfe", start[0] != 0 && start[1] == 0:
-		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
-	case start[:2] == "\xfe\xff", start[0] == 0 && start[1] != 0:
-		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
 	}
-	return nil
-}
-
-// utf16Around knows UTF-16 by the @ of an address, if the list begins with a name in another script.
-func utf16Around(start []byte) encoding.Encoding {
-	switch zero := bytes.Index(start, []byte("\x00@\x00")); {
-	case zero < 0:
-		return nil
-	case zero%2 == 0:
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
-	}
-	return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+	return lastLine{&LineError{Line: bad.Line, Reason: textfile.EncodingAdvice + " (over HTTP: encoding)"}}
 }
 
 // splitLines ends a line at LF, CRLF or CR. It drops a line that an error cut off: half
@@ -155,6 +109,8 @@ func (t *text) line() (string, error) {
 		return "", io.EOF
 	case errors.Is(err, bufio.ErrTooLong):
 		return "", tooLong(t.number + 1)
+	case t.encodingError() != nil:
+		return "", t.encodingError()
 	default:
 		return "", brokeOff(t.number, err)
 	}
@@ -182,14 +138,4 @@ func (t *text) ahead(n int) string {
 		}
 	}
 	return string(out)
-}
-
-// notWestern is what other encodings look like when they are read as windows-1252: words
-// without ASCII (Cyrillic, Greek, Asian), and capitals or signs within a word (Central European, Macintosh, DOS).
-var notWestern = regexp.MustCompile(`[À-ÿ]{3}|\p{Ll}[À-ÖØ-ÞŠŒŽ]|\pL[À-ÖØ-ÞŠŒŽ]\p{Ll}|\pL[¡-¬¯-³µ¶¸¹»-¿‚ƒ„†‡ˆ‰‹”›˜]\pL|[šžŸ\x{80}-\x{9f}\x{fffd}]`)
-
-// western reads s as windows-1252, which is Excel's "CSV" in Western Europe and America.
-func western(s string) (decoded string, plausible bool) {
-	decoded, err := charmap.Windows1252.NewDecoder().String(s)
-	return decoded, err == nil && !notWestern.MatchString(decoded)
 }
