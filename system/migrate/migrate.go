@@ -4,9 +4,13 @@
 // database or not.
 //
 // It guarantees that any number of processes may migrate at once: a session's
-// advisory lock lets one run while the others wait, at most a minute, and then
-// find nothing to do. It refuses a pooler that shares sessions, where that lock would not hold.
-// Of the system it imports only pgsession.
+// advisory lock lets one run while the others wait, and then find nothing to do.
+// It refuses a pooler that shares sessions, where that lock would not hold.
+//
+// A migration waits only briefly for a lock that blocks others, and tries again until it gets it.
+// No other timeout ends a migration, whatever the role's settings are, and none ends a concurrent index build.
+//
+// Of the system it imports only pgsession and retry.
 package migrate
 
 import (
@@ -15,13 +19,18 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
+	"math"
+	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
 
 	"mailproof/system/pgsession"
+	"mailproof/system/retry"
 )
 
 // Schema is the tables of one package.
@@ -44,11 +53,14 @@ type Schema struct {
 // connection for the whole run, so the pool must not go through a transaction
 // pooler.
 func Up(ctx context.Context, pool *pgxpool.Pool, s Schema) error {
-	db := stdlib.OpenDBFromPool(pool)
+	if err := checkOwnSession(ctx, pool); err != nil {
+		return s.wrap(err)
+	}
+	db := sql.OpenDB(connector{stdlib.GetPoolConnector(pool)})
 	return s.wrap(errors.Join(s.up(ctx, db), db.Close()))
 }
 
-// UpURL is [Up] over connections of its own, which have no statement_timeout, whatever the role's is.
+// UpURL is [Up] over connections of its own.
 // Of several hosts in the URL, it uses one that accepts writes.
 func UpURL(ctx context.Context, url string, s Schema) error {
 	pool, err := pgsession.Pool(ctx, url, "migrate "+s.Name, 2, 0)
@@ -67,15 +79,12 @@ func (s Schema) wrap(err error) error {
 }
 
 func (s Schema) up(ctx context.Context, db *sql.DB) error {
-	if err := checkOwnSession(ctx, db); err != nil {
-		return err
-	}
 	files, err := fs.Sub(s.Files, s.Dir)
 	if err != nil {
 		return err
 	}
-	// Asked for once a second, 60 times.
-	locker, err := lock.NewPostgresSessionLocker(lock.WithLockID(s.Lock), lock.WithLockTimeout(1, 60))
+	// Asked for once a second, for as long as another process migrates.
+	locker, err := lock.NewPostgresSessionLocker(lock.WithLockID(s.Lock), lock.WithLockTimeout(1, math.MaxUint32))
 	if err != nil {
 		return err
 	}
@@ -91,19 +100,55 @@ func (s Schema) up(ctx context.Context, db *sql.DB) error {
 	if err != nil {
 		return err
 	}
-	_, err = p.Up(ctx)
-	return err
+	return s.retryForLocks(ctx, func() error {
+		_, err := p.Up(ctx)
+		return err
+	})
 }
 
-func checkOwnSession(ctx context.Context, db *sql.DB) error {
-	conn, err := db.Conn(ctx)
-	if err != nil {
-		return err
+// retryForLocks calls up again until it gets its locks. A migration's transaction is rolled back in between, so
+// it holds no lock during the pause. One without a transaction starts again, as it does after a crash.
+func (s Schema) retryForLocks(ctx context.Context, up func() error) error {
+	for n := 1; ; n++ {
+		err := up()
+		if !missedLock(err) {
+			return err
+		}
+		if retry.LogWorthy(n) {
+			logOf(ctx).Warn("migration waits for another transaction, such as a backup", "schema", s.Name, "tries", n, "error", err)
+		}
+		if stopped := retry.Sleep(ctx, pause.After(n)); stopped != nil {
+			return errors.Join(stopped, err)
+		}
 	}
-	defer func() { _ = conn.Close() }() // back to the pool
-	err = conn.Raw(func(driver any) error {
-		c := driver.(*stdlib.Conn).Conn()
-		return pgsession.CheckOwn(ctx, c.PgConn(), &c.Config().Config)
+}
+
+// pause is longer than lockWait, so that the statements that have waited behind a try catch up before the next.
+var pause = retry.Backoff{First: time.Second, Max: 4 * time.Second}
+
+func missedLock(err error) bool {
+	const lockNotAvailable, deadlockDetected = "55P03", "40P01"
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && (refusal.Code == lockNotAvailable || refusal.Code == deadlockDetected)
+}
+
+type logKey struct{}
+
+// WithLog returns a context whose migrations report to log that they wait. The default is [slog.Default].
+func WithLog(ctx context.Context, log *slog.Logger) context.Context {
+	return context.WithValue(ctx, logKey{}, log)
+}
+
+func logOf(ctx context.Context) *slog.Logger {
+	if log, ok := ctx.Value(logKey{}).(*slog.Logger); ok {
+		return log
+	}
+	return slog.Default()
+}
+
+func checkOwnSession(ctx context.Context, pool *pgxpool.Pool) error {
+	err := pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
+		return pgsession.CheckOwn(ctx, conn.Conn().PgConn(), &conn.Conn().Config().Config)
 	})
 	if errors.Is(err, pgsession.ErrShared) {
 		return fmt.Errorf("%w: migrate with a direct database URL, or with pool_mode = session", err)

@@ -48,6 +48,7 @@ import (
 	"mailproof/system/internal/wiring"
 	"mailproof/system/kafka"
 	"mailproof/system/mail"
+	"mailproof/system/migrate"
 	"mailproof/system/notify/admin"
 	"mailproof/system/notify/alerts"
 	"mailproof/system/notify/bridge"
@@ -89,6 +90,7 @@ func watchedPool(ctx context.Context, cfg config.Config, suffix string, most int
 func Migrate(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	// Migrations take locks and may be long: no statement timeout for them.
 	cfg.StatementTimeout = 0
+	ctx = migrate.WithLog(ctx, log)
 	pool, err := Pool(ctx, cfg)
 	if err != nil {
 		return err
