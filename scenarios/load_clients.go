@@ -127,12 +127,28 @@ func (c *clients) act(ctx context.Context, b Booking, intended int64) {
 	}
 	c.confirmed.Add(1)
 	generation := 1
+	request := c.namingGeneration()
 	for _, s := range b.Then {
-		if !sleep.For(ctx, s.After.D()) || c.step(ctx, b, s.Do, generation) != nil {
+		if !sleep.For(ctx, s.After.D()) || c.stepWith(ctx, request, b, s.Do, generation) != nil {
 			return
 		}
 		if s.Do == Reopen {
 			generation++
+		}
+	}
+}
+
+// namingGeneration is [clients.request] for the steps of one customer. Once a reopening is acknowledged, each
+// request names the generation, as the booking API requires.
+func (c *clients) namingGeneration() func(context.Context, *evidence.Op) {
+	reopenedTo := 0
+	return func(ctx context.Context, o *evidence.Op) {
+		if do := Deed(o.Name); do == Confirm || do == Cancel {
+			o.Generation = reopenedTo
+		}
+		c.request(ctx, o)
+		if Deed(o.Name) == Reopen && o.Outcome == evidence.OpOK {
+			reopenedTo = o.Generation + 1
 		}
 	}
 }
@@ -171,8 +187,12 @@ func (c *clients) request(ctx context.Context, o *evidence.Op) {
 func (d Deed) isRequest() bool { return d == Confirm || d == Cancel || d == Reopen || d == Ask }
 
 func (c *clients) step(ctx context.Context, b Booking, do Deed, generation int) error {
+	return c.stepWith(ctx, c.request, b, do, generation)
+}
+
+func (c *clients) stepWith(ctx context.Context, request func(context.Context, *evidence.Op), b Booking, do Deed, generation int) error {
 	if do.isRequest() {
-		return c.operate(ctx, c.opOf(b, do, generation), c.request)
+		return c.operate(ctx, c.opOf(b, do, generation), request)
 	}
 	return c.onTopic(ctx, b, func(ctx context.Context, t changer) error {
 		switch do {

@@ -65,6 +65,18 @@ func TestALateRequestNamesItsOwnGeneration(t *testing.T) {
 	})
 }
 
+func TestEachChangeAfterAReopeningNamesItsGeneration(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var made []string
+		c := newClients(&answeringTarget{}, func() int64 { return 0 }, func(r evidence.Record) {
+			made = append(made, fmt.Sprint(r.Op.Name, " ", r.Op.Generation))
+		})
+		c.act(t.Context(), Booking{ID: "b1", Then: []Step{{Do: Cancel}, {Do: Reopen}, {Do: Ask}, {Do: Cancel}, {Do: Reopen}, {Do: Cancel}}}, 0)
+		require.Equal(t, []string{"confirm 0", "cancel 0", "reopen 1", "ask 0", "cancel 2", "reopen 2", "cancel 3"}, made)
+	})
+}
+
 func TestDrawnCustomersRepeatEachRequestLate(t *testing.T) {
 	t.Parallel()
 	customers, err := DrawCustomers(rand.New(rand.NewPCG(1, 1)), 4000, 25, false)

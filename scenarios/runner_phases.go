@@ -205,6 +205,9 @@ func (x *variantRun) meta() *evidence.Meta {
 		},
 	}
 	meta.Params[evidence.ParamReportsReplays] = "true"
+	if x.variant.Release == "" {
+		meta.Params[evidence.ParamRequiresGeneration] = "true"
+	}
 	if s.System.SMS {
 		meta.Params[evidence.ParamSMSPolicy] = x.variant.smsPolicy()
 	}

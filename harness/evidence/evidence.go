@@ -110,6 +110,9 @@ const (
 	// ParamReportsReplays is set if the system reports a replayed email as pending. Runs of
 	// earlier releases lack it: their booking service still said failed.
 	ParamReportsReplays = "reports_replays"
+	// ParamRequiresGeneration is set if a change of a reopened booking must name its generation. Runs of
+	// earlier releases lack it: such a change was about the latest generation.
+	ParamRequiresGeneration = "requires_generation"
 	// ParamSMSPolicy is for SMS what [Meta.Policy] is for emails.
 	ParamSMSPolicy = "sms_policy"
 	// ParamMarketingPolicy is for campaigns what [Meta.Policy] is for tickets. The default is at-most-once.

@@ -19,6 +19,7 @@ var answersAreKept = rule{
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		model := bookingModel{confirmed: e.Columns.Orders.Confirmed, orders: e.Meta.Params[evidence.ParamSystem] == Monolith}
+		model.requiresGeneration = e.Meta.Params[evidence.ParamRequiresGeneration] != ""
 		all := e.bookingHistories()
 		for _, id := range slices.Sorted(maps.Keys(all)) {
 			if h := all[id]; len(h.requests) > 0 {

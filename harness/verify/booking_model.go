@@ -26,6 +26,8 @@ type bookingModel struct {
 	confirmed string // the status of a confirmed booking
 	// orders are created by their confirmation, and have one generation.
 	orders bool
+	// requiresGeneration: from the second generation on, a change that names none is refused.
+	requiresGeneration bool
 }
 
 func (m bookingModel) porcupine() porcupine.Model {
@@ -38,6 +40,10 @@ func (m bookingModel) porcupine() porcupine.Model {
 // step reports whether the answer to o is the right one in state b, and returns the next state.
 func (m bookingModel) step(b booking, o *evidence.Op) (bool, booking) {
 	next, allowed := m.apply(b, o)
+	lacksGeneration := m.requiresGeneration && b.generation > 1 && o.Generation == 0
+	if lacksGeneration && next != b {
+		next, allowed = b, false
+	}
 	switch {
 	case o.Outcome == evidence.OpUnknown:
 		return true, next

@@ -29,9 +29,15 @@ func TestAnswersAreLinearizable(t *testing.T) {
 	t.Parallel()
 	const ok, fail = evidence.OpOK, evidence.OpFail
 	confirmed := done(asked("confirm", 1, 0, 5), "CONFIRMED", 1, true)
+	reopened := func(then ...evidence.Op) []evidence.Op {
+		return append([]evidence.Op{
+			confirmed, done(asked("cancel", 0, 6, 7), "CANCELLED", 1, true), done(asked("reopen", 0, 8, 9), "CONFIRMED", 2, true),
+		}, then...)
+	}
 	for _, c := range []struct {
 		name     string
 		monolith bool
+		earlier  bool // a saved run of a release that required no generation
 		ops      []evidence.Op
 		end      [2]string
 		found    string
@@ -56,10 +62,20 @@ func TestAnswersAreLinearizable(t *testing.T) {
 			confirmed, asked("cancel", 1, 6, 7), shown(asked("ask", 0, 8, 9), ok, "CONFIRMED", 1),
 		}},
 		{name: "no answer, and no effect", end: [2]string{"CONFIRMED", "1"}, ops: []evidence.Op{confirmed, asked("cancel", 1, 6, 7)}},
-		{name: "a late cancellation that names no generation meets the next one", end: [2]string{"CANCELLED", "2"}, ops: []evidence.Op{
+		{name: "a late cancellation that names no generation meets the next one", earlier: true, end: [2]string{"CANCELLED", "2"}, ops: []evidence.Op{
 			confirmed, asked("cancel", 0, 6, 7), asked("cancel", 0, 8, 9), done(asked("reopen", 1, 10, 11), "CONFIRMED", 2, true),
 		}},
-		{name: "one that names it does not", end: [2]string{"CANCELLED", "2"}, found: "ends CANCELLED in generation 2", ops: []evidence.Op{
+		{name: "a change without a generation is refused after a reopening", end: [2]string{"CONFIRMED", "2"}, ops: reopened(
+			shown(asked("cancel", 0, 10, 11), fail, "CONFIRMED", 2),
+		)},
+		{name: "it is carried out", end: [2]string{"CANCELLED", "2"}, found: "explains this", ops: reopened(
+			done(asked("cancel", 0, 10, 11), "CANCELLED", 2, true),
+		)},
+		{name: "repeats without a generation are acknowledged", end: [2]string{"CANCELLED", "2"}, ops: reopened(
+			done(asked("reopen", 0, 10, 11), "CONFIRMED", 2, false), done(asked("cancel", 2, 12, 13), "CANCELLED", 2, true),
+			done(asked("cancel", 0, 14, 15), "CANCELLED", 2, false),
+		)},
+		{name: "a late cancellation that names its generation spares the next one", earlier: true, end: [2]string{"CANCELLED", "2"}, found: "ends CANCELLED in generation 2", ops: []evidence.Op{
 			confirmed, asked("cancel", 1, 6, 7), asked("cancel", 1, 8, 9), done(asked("reopen", 1, 10, 11), "CONFIRMED", 2, true),
 		}},
 		{
@@ -79,6 +95,9 @@ func TestAnswersAreLinearizable(t *testing.T) {
 			h := &evidence.History{Meta: &evidence.Meta{Params: map[string]string{}}, Ops: c.ops}
 			if c.monolith {
 				h.Meta.Params[evidence.ParamSystem] = Monolith
+			}
+			if !c.earlier {
+				h.Meta.Params[evidence.ParamRequiresGeneration] = "true"
 			}
 			columns := ColumnsOf(h)
 			h.Changes = []evidence.Change{{Table: columns.Orders.Table, New: map[string]string{"id": "b1", "status": c.end[0], "generation": c.end[1]}}}

@@ -200,6 +200,16 @@ func decide(b Booking, op Op, seen int) (*step, error) {
 	if seen > b.Generation {
 		return nil, conflict(b, "the booking is at generation %d, not yet at %d", b.Generation, seen)
 	}
+	next, err := decideOp(b, op, seen)
+	mayBeLateRetry := seen == 0 && b.Generation > 1
+	if next != nil && mayBeLateRetry {
+		return nil, conflict(b, `the booking was reopened, so a change must name the generation that it is meant for; `+
+			`the booking is at {"generation":%d}`, b.Generation)
+	}
+	return next, err
+}
+
+func decideOp(b Booking, op Op, seen int) (*step, error) {
 	late := seen > 0 && seen < b.Generation
 	switch op {
 	case Confirm:

@@ -14,9 +14,9 @@
 //	                                                        BookingReopened
 //
 // A client that never received the answer may repeat every operation: the second
-// time it changes nothing, and returns the booking as it is. The client should name
-// the generation that it has seen. Otherwise a late repetition of "cancel" would
-// cancel a booking that was reopened meanwhile.
+// time it changes nothing, and returns the booking as it is. From the second generation on,
+// a change must name the generation that the client has seen. Otherwise a late repetition
+// of "cancel" would cancel a booking that was reopened meanwhile.
 //
 // If the reply to COMMIT is lost, the error is [ErrOutcomeUnknown], never "failed".
 // The client then repeats the request.

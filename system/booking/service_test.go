@@ -76,11 +76,12 @@ func TestLifeOfABooking(t *testing.T) {
 
 	for _, s := range []struct {
 		op         Op
+		seen       int
 		status     Status
 		generation int
-	}{{Confirm, Confirmed, 1}, {Cancel, Cancelled, 1}, {Reopen, Confirmed, 2}, {Cancel, Cancelled, 2}} {
+	}{{Confirm, 0, Confirmed, 1}, {Cancel, 0, Cancelled, 1}, {Reopen, 0, Confirmed, 2}, {Cancel, 2, Cancelled, 2}} {
 		for repeat := range 3 {
-			b, changed, err := f.service.Transition(ctx, s.op, "b1", 0)
+			b, changed, err := f.service.Transition(ctx, s.op, "b1", s.seen)
 			require.NoError(t, err)
 			require.Equal(t, repeat == 0, changed, "%s, repeat %d", s.op, repeat)
 			require.Equal(t, s.status, b.Status)
@@ -246,6 +247,8 @@ func TestHTTP(t *testing.T) {
 		{"confirm a cancelled one", "/bookings/b1/confirm", ``, 409, "conflict"},
 		{"reopen", "/bookings/b1/reopen", `{"generation":1}`, 200, ""},
 		{"the cancel again, late", "/bookings/b1/cancel", `{"generation":1}`, 200, ""},
+		{"a cancel without a generation", "/bookings/b1/cancel", ``, 409, "conflict"},
+		{"the reopen again, without a generation", "/bookings/b1/reopen", ``, 200, ""},
 	} {
 		status, body := a.post(t, c.path, c.body)
 		require.Equal(t, c.status, status, "%s: %s", c.name, body)
