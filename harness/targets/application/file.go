@@ -58,6 +58,8 @@ type File struct {
 	Quiet     time.Duration `yaml:"quiet"`
 	Within    time.Duration `yaml:"within"`
 	Allow     Allow         `yaml:"allow"`
+	// HandedOver prints, like Expect, the emails that the application has handed to an operator.
+	HandedOver string `yaml:"handed-over"`
 	// Cancel is the command with which one customer cancels. An attempt may begin until Grace after it.
 	Cancel string        `yaml:"cancel"`
 	Grace  time.Duration `yaml:"grace"`
@@ -131,6 +133,8 @@ type Allow struct {
 	Unexpected  Limit `yaml:"unexpected"`
 	Avoidable   Limit `yaml:"avoidable"`
 	Unavoidable Limit `yaml:"unavoidable"`
+	// QueuedTwice limits the duplicates that come from repeating a step before the send.
+	QueuedTwice Limit `yaml:"queued-twice" json:",omitempty"`
 	// FailedOrders limits those that fail because the mail server does; nil means any number.
 	FailedOrders *Limit `yaml:"failed-orders" json:",omitempty"`
 	// P95 limits the time from an order to its emails behind a flood: see [Allow.MostP95].
