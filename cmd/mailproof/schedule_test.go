@@ -15,7 +15,7 @@ import (
 
 func TestAnEnvThatNoServiceReadsGetsAWarning(t *testing.T) {
 	t.Parallel()
-	env := []string{"NOTIFYD_TICKET_PREFECH=50", "MONOLITHD_LEASE=1m", "NOTIFYD_LEASE=1m", "NOTIFYD_SMTP_STARTTLS=true", "GOGC=50"}
+	env := []string{"NOTIFYD_TICKET_PREFECH=50", "MONOLITHD_LEASE=1m", "NOTIFYD_LEASE=1m", "NOTIFYD_SMTP_TLS=starttls", "GOGC=50"}
 	warnings := ignoredEnv(env, []scenarios.Scenario{{}})
 	require.Len(t, warnings, 2)
 	require.Contains(t, warnings[0], `did you mean "NOTIFYD_TICKET_PREFETCH"?`)

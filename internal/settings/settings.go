@@ -95,12 +95,9 @@ func equal(a, b string) bool {
 	return a == b
 }
 
-// deprecatedNames are still read, although the services' structs lack them.
-var deprecatedNames = []string{"NOTIFYD_SMTP_STARTTLS", "BOOKINGD_DOORBELL_EVERY"}
-
 // Names returns the variables of these services, such as "notifyd".
 func Names(services ...string) []string {
-	all := append(slices.Sorted(maps.Keys(variables())), deprecatedNames...)
+	all := slices.Sorted(maps.Keys(variables()))
 	return slices.DeleteFunc(all, func(name string) bool {
 		service, _, _ := strings.Cut(name, "_")
 		return !slices.Contains(services, strings.ToLower(service))

@@ -7,12 +7,15 @@
 //	envDefault  its value when it is not set
 //	doc         its meaning
 //	zero        "allowed" for a number or duration that may be zero
+//	lines       "several" for a value that may have line breaks
 //	secret      "url" masks passwords and queries of URLs, "all" the whole value
 //
 // In a struct that several services embed, a tag such as monolithd.envDefault holds for that service alone.
 //
+// A variable whose name ends in _ADDR or _BROKERS holds host:port.
+//
 // It guarantees that each error names a variable, never a field, and that no error of its own
-// quotes a secret. Beyond [AboveZero], the service validates the values.
+// quotes a secret. Beyond [Read] and [AboveZero], the service validates the values.
 package envconfig
 
 import (
@@ -22,7 +25,6 @@ import (
 	"io"
 	"maps"
 	"math"
-	"net/url"
 	"os"
 	"reflect"
 	"slices"
@@ -34,18 +36,26 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/duration"
+	"mailproof/system/internal/secreturl"
 )
 
 // Read fills a T from vars, or from the process's environment when vars is nil.
-// There is an error for each variable that is missing or cannot be read; the
+// There is an error for each variable that is missing, unknown or cannot be read; the
 // others are read all the same.
 func Read[T any](prefix string, vars map[string]string) (c T, problems []error) {
 	values := Copy(vars)
+	problems = unknown[T](prefix, values)
 	for _, f := range fields(reflect.TypeFor[T]()) {
 		name := nameOf(prefix, f)
 		values[name] = cmp.Or(values[name], tagOf(prefix, f.Tag, "envDefault"))
 		if values[name] == "" && tagOf(prefix, f.Tag, "required") == "true" {
 			problems = append(problems, fmt.Errorf("%s: must be set", name))
+		}
+		if err := checkText(f, values[name]); err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", name, err))
+			if f.Type.Kind() != reflect.String && f.Type != reflect.TypeFor[[]string]() {
+				delete(values, name) // its parser's error would quote it
+			}
 		}
 	}
 	parsers := map[reflect.Type]env.ParserFunc{
@@ -64,18 +74,15 @@ func Read[T any](prefix string, vars map[string]string) (c T, problems []error) 
 
 // tagOf prefers the tag that is only for the service with this prefix.
 func tagOf(prefix string, tags reflect.StructTag, key string) string {
-	service := strings.ToLower(strings.TrimSuffix(prefix, "_"))
-	return cmp.Or(tags.Get(service+"."+key), tags.Get(key))
+	return cmp.Or(tags.Get(serviceOf(prefix)+"."+key), tags.Get(key))
 }
 
 // Copy returns a copy of vars, or of the process's environment when vars is nil.
-func Copy(vars map[string]string) map[string]string { return maps.Clone(orProcess(vars)) }
-
-func orProcess(vars map[string]string) map[string]string {
+func Copy(vars map[string]string) map[string]string {
 	if vars == nil {
 		return env.ToMap(os.Environ())
 	}
-	return vars
+	return maps.Clone(vars)
 }
 
 // AboveZero returns an error for each number and duration of c that is not above zero.
@@ -101,22 +108,6 @@ func AboveZero[T any](prefix string, c T) (out []error) {
 			out = append(out, fmt.Errorf("%s: is %v, must not be negative", nameOf(prefix, f), value))
 		} else if !zero && n <= 0 {
 			out = append(out, fmt.Errorf("%s: is %v, must be above zero", nameOf(prefix, f), value))
-		}
-	}
-	return out
-}
-
-// Unknown lists, in order, the variables that begin with the prefix and that T
-// does not have: most likely a typing error, which leaves a default in force.
-func Unknown[T any](prefix string, vars map[string]string) []string {
-	known := map[string]bool{}
-	for _, f := range fields(reflect.TypeFor[T]()) {
-		known[nameOf(prefix, f)] = true
-	}
-	var out []string
-	for _, name := range slices.Sorted(maps.Keys(orProcess(vars))) {
-		if strings.HasPrefix(name, prefix) && !known[name] {
-			out = append(out, name)
 		}
 	}
 	return out
@@ -151,7 +142,7 @@ func Vars[T any](prefix string, c T) []Var {
 	for _, f := range fields(v.Type()) {
 		out = append(out, Var{
 			Name: nameOf(prefix, f), Default: tagOf(prefix, f.Tag, "envDefault"),
-			Value: mask(text(v.FieldByIndex(f.Index).Interface()), f.Tag.Get("secret")), Doc: tagOf(prefix, f.Tag, "doc"),
+			Value: mask(f, text(v.FieldByIndex(f.Index).Interface())), Doc: tagOf(prefix, f.Tag, "doc"),
 		})
 	}
 	return out
@@ -183,33 +174,27 @@ func text(value any) string {
 	}
 }
 
-func mask(text, secret string) string {
-	switch {
-	case text == "" || secret == "":
-		return text
-	case secret == "all":
-		return "***"
-	}
-	parts := strings.Split(text, ",")
-	for i, p := range parts {
-		parts[i] = maskURL(p)
-	}
-	return strings.Join(parts, ",")
-}
+const hidden = "***"
 
-// maskURL hides a URL's password and query; what is no URL is hidden whole.
-func maskURL(s string) string {
-	u, err := url.Parse(s)
-	if err != nil || u.Host == "" {
-		return "***"
+// mask also hides a value that [Read] refuses, and a whole list if one of its URLs is malformed: the comma may be in
+// a password.
+func mask(f reflect.StructField, text string) string {
+	secret := f.Tag.Get("secret")
+	switch {
+	case text == "":
+		return text
+	case secret == "all" || checkText(f, text) != nil:
+		return hidden
+	case secret == "":
+		return text
 	}
-	masked := u.Scheme + "://"
-	if u.User != nil {
-		masked += u.User.Username() + ":***@"
+	var urls []string
+	for _, url := range elements(f, text) {
+		masked, ok := secreturl.Mask(url)
+		if !ok {
+			return hidden
+		}
+		urls = append(urls, masked)
 	}
-	masked += u.Host + u.Path
-	if u.RawQuery != "" {
-		masked += "?***"
-	}
-	return masked
+	return strings.Join(urls, ",")
 }

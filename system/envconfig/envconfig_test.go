@@ -49,28 +49,28 @@ func TestATagOfOneServiceLeavesTheOthersAlone(t *testing.T) {
 
 func TestTheProcessIsReadWithoutVariables(t *testing.T) {
 	t.Setenv("X_URL", "postgres://db/x")
-	t.Setenv("X_POOLS", "5")
 	c, problems := Read[sample]("X_", nil)
 	require.Empty(t, problems)
 	require.Equal(t, "postgres://db/x", c.URL)
-	require.Equal(t, []string{"X_POOLS"}, Unknown[sample]("X_", nil))
-	require.Empty(t, Unknown[sample]("X_", map[string]string{"X_POOL": "1", "Y_POOLS": "1"}))
+	t.Setenv("X_POOLS", "5")
+	_, problems = Read[sample]("X_", nil)
+	require.EqualError(t, errors.Join(problems...), "X_POOLS: no such variable")
 }
 
 func TestDescribeMasksSecrets(t *testing.T) {
 	t.Parallel()
 	c, problems := Read[sample]("X_", map[string]string{
-		"X_URL": "postgres://app:secret@db/x?sslkey=secret", "X_NODES": "amqp://u:secret@a,amqp://b,secret", "X_PASSWORD": "secret",
+		"X_URL": "postgres://app:secret@db/x?sslkey=secret", "X_NODES": "amqp://u:secret@a,amqp://b,amqp://secret@c", "X_PASSWORD": "secret",
 	})
 	require.Empty(t, problems)
 	var out bytes.Buffer
 	require.NoError(t, Describe(&out, "X_", c))
-	require.Equal(t, `VARIABLE    VALUE                        DEFAULT  MEANING
-X_URL       postgres://app:***@db/x?***  -        a database
-X_NODES     amqp://u:***@a,amqp://b,***  -        nodes
-X_PASSWORD  ***                          -        a password
-X_DELAYS    10s,1m                       10s,1m   delays
-X_POOL      4                            4        connections
+	require.Equal(t, `VARIABLE    VALUE                                 DEFAULT  MEANING
+X_URL       postgres://app:***@db/x?***           -        a database
+X_NODES     amqp://u:***@a,amqp://b,amqp://***@c  -        nodes
+X_PASSWORD  ***                                   -        a password
+X_DELAYS    10s,1m                                10s,1m   delays
+X_POOL      4                                     4        connections
 `, out.String())
 }
 

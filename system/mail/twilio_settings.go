@@ -10,14 +10,14 @@ import (
 
 // TwilioSettings are the variables of one account of Twilio.
 type TwilioSettings struct {
-	TwilioURL         string  `env:"TWILIO_URL" doc:"Twilio's API, https://api.twilio.com; it has no default; with it, this process sends SMS"`
+	TwilioURL         string  `env:"TWILIO_URL" secret:"url" doc:"Twilio's API, https://api.twilio.com; it has no default; with it, this process sends SMS"`
 	TwilioAccountSID  string  `env:"TWILIO_ACCOUNT_SID" doc:"the account, AC…"`
 	TwilioAuthToken   string  `env:"TWILIO_AUTH_TOKEN" secret:"all" doc:"the account's auth token; with an API key it is needed only for status callbacks; NEW,OLD logs in with the first, and accepts callbacks of both"`
 	TwilioAPIKey      string  `env:"TWILIO_API_KEY" doc:"an API key, SK…, to log in with instead of the auth token"`
 	TwilioAPISecret   string  `env:"TWILIO_API_SECRET" secret:"all" doc:"the password of that key"`
 	TwilioFrom        string  `env:"TWILIO_FROM" doc:"sender of SMS: a number (+15005550006), a short code, a name of at most 11 characters, or a messaging service (MG…)"`
 	TwilioUrgentFrom  string  `env:"TWILIO_URGENT_FROM" doc:"another sender for urgent SMS, so that they do not wait in the queue that Twilio keeps for each sender; empty: TWILIO_FROM"`
-	TwilioCallbackURL string  `env:"TWILIO_CALLBACK_URL" doc:"the URL at which Twilio reaches /webhooks/twilio of WEBHOOK_ADDR; empty: no status callbacks"`
+	TwilioCallbackURL string  `env:"TWILIO_CALLBACK_URL" secret:"url" doc:"the URL at which Twilio reaches /webhooks/twilio of WEBHOOK_ADDR; empty: no status callbacks"`
 	TwilioList        string  `env:"TWILIO_LIST" envDefault:"on" doc:"on looks UNKNOWN SMS up in Twilio's list of messages; off for a key that may only send, or if messages are deleted there"`
 	TwilioRate        float64 `env:"TWILIO_RATE" envDefault:"0" zero:"allowed" doc:"segments per second that Twilio sends for one sender, for all processes together; set it, or urgent SMS wait in Twilio's queue; 0: only 429s slow sending down"`
 }

@@ -1,7 +1,6 @@
 package monolith
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -33,9 +32,6 @@ type Config struct {
 func Load(vars map[string]string) (Config, error) {
 	c, problems := envconfig.Read[Config](Prefix, vars)
 	c.Program = wiring.Monolithd
-	for _, name := range envconfig.Unknown[Config](Prefix, vars) {
-		problems = append(problems, fmt.Errorf("%s: no such variable", name))
-	}
 	if c.Policy == "" {
 		c.Policy = c.DefaultPolicy()
 	}
@@ -51,10 +47,7 @@ func Load(vars map[string]string) (Config, error) {
 			problems = append(problems, err)
 		}
 	}
-	if len(problems) > 0 {
-		return c, fmt.Errorf("configuration (\"monolithd config\" explains every variable): %w", errors.Join(problems...))
-	}
-	return c, nil
+	return c, envconfig.Join(Prefix, problems)
 }
 
 // defaultMaxWorkers keeps the number that an operator has set: it may be all that the provider allows.

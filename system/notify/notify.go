@@ -18,7 +18,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -186,7 +185,6 @@ type service struct {
 	renderer           *mail.Renderer
 	links              *unsubscribe.Links
 	bounces            *bounce.Service
-	sideWebhooks       http.Handler // nil: the address for operators accepts no webhooks
 }
 
 // lane is the workers of one email type.
@@ -223,7 +221,6 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 		},
 		Requests: s.requests, Page: page,
 		Registry: s.metrics.Registry, Checks: adminChecks(s.readiness.Checks), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
-		Webhooks: s.sideWebhooks,
 	})
 	if err != nil {
 		return fmt.Errorf(config.Prefix+"HTTP_ADDR: %w", err)

@@ -39,9 +39,6 @@ func (s *service) webhooks(ctx context.Context) (run func(context.Context) error
 	}
 	if resend != nil {
 		mux.Handle("POST /webhooks/resend", l.Public(resend))
-		if s.cfg.WebhooksAtHTTPAddr() {
-			s.sideWebhooks = l.Public(resend) // both addresses share one limit
-		}
 	}
 	return func(ctx context.Context) error { return l.Run(ctx, s.withUnsubscribe(l, mux), 2*time.Second) }, l.Addr(), nil
 }

@@ -121,7 +121,7 @@ WHERE id = ANY(ARRAY(SELECT id FROM outbox WHERE dead_at IS NULL ORDER BY id LIM
 func openSession(ctx context.Context, cfg *Config) (*session, error) {
 	cc, err := pgx.ParseConfig(cfg.DatabaseURL)
 	if err != nil {
-		return nil, fmt.Errorf("relay session: %w", err)
+		return nil, fmt.Errorf("relay session: %w", pgsession.ErrUnreadable)
 	}
 	cc.RuntimeParams["application_name"] = "outbox-relay " + cfg.Instance
 	pgsession.AvoidReadOnly(&cc.Config)

@@ -25,9 +25,12 @@ func Pool(ctx context.Context, url, name string, most int32, limit time.Duration
 
 // WatchedPool is a [Pool] that calls onError for each error that the server sends. onError must return at once.
 func WatchedPool(ctx context.Context, url, name string, most int32, limit time.Duration, onError func()) (*pgxpool.Pool, error) {
+	if err := CheckURL(url); err != nil {
+		return nil, fmt.Errorf("the database URL %w", err)
+	}
 	c, err := pgxpool.ParseConfig(url)
 	if err != nil {
-		return nil, errors.New("the database URL cannot be read") // pgx's error quotes it with its password
+		return nil, ErrUnreadable
 	}
 	c.MaxConns = most
 	c.ConnConfig.ConnectTimeout = connectLimit

@@ -1,19 +1,16 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"net/url"
-	"slices"
-	"strings"
 	"time"
 
 	"mailproof/system/envconfig"
 	"mailproof/system/httpserver"
 	"mailproof/system/kafka"
 	"mailproof/system/outbox"
+	"mailproof/system/pgsession"
 )
 
 const prefix = "BOOKINGD_"
@@ -55,50 +52,27 @@ type config struct {
 // load reads the environment, or vars if not nil. The error names every missing,
 // invalid or unknown variable.
 func load(vars map[string]string) (config, error) {
-	vars, conflicts := translate(vars)
 	c, problems := envconfig.Read[config](prefix, vars)
-	problems = append(problems, conflicts...)
-	for _, name := range envconfig.Unknown[config](prefix, vars) {
-		problems = append(problems, fmt.Errorf("%s: no such variable", name))
-	}
-	problems = append(problems, c.problems(problems)...)
-	if len(problems) > 0 {
-		return c, wrong(problems)
-	}
-	return c, nil
+	return c, envconfig.Join(prefix, append(problems, c.problems()...))
 }
 
 // loadDatabaseURL is all that migrating needs.
 func loadDatabaseURL(vars map[string]string) (string, error) {
-	c, problems := envconfig.Read[struct {
-		URL string `env:"DATABASE_URL" required:"true"`
-	}](prefix, vars)
-	if len(problems) > 0 {
-		return "", wrong(problems)
+	c, problems := envconfig.Read[config](prefix, vars)
+	if err := pgsession.CheckURL(c.DatabaseURL); err != nil {
+		problems = append(problems, fmt.Errorf("%sDATABASE_URL: %w", prefix, err))
 	}
-	return c.URL, nil
+	return c.DatabaseURL, envconfig.Join(prefix, problems)
 }
 
-func wrong(problems []error) error {
-	return fmt.Errorf("configuration (\"bookingd config\" explains every variable): %w", errors.Join(problems...))
-}
-
-// problems checks the values that could be read. reported has the errors of the others.
-func (c config) problems(reported []error) []error {
-	var out []error
-	add := func(wrong error) {
-		name, _, _ := strings.Cut(wrong.Error(), ":")
-		if !slices.ContainsFunc(reported, func(err error) bool { return strings.HasPrefix(err.Error(), name+":") }) {
-			out = append(out, wrong)
-		}
-	}
-	bad := func(name, format string, args ...any) { add(fmt.Errorf(prefix+name+": "+format, args...)) }
-	for _, wrong := range envconfig.AboveZero(prefix, c) {
-		add(wrong)
+func (c config) problems() []error {
+	out := envconfig.AboveZero(prefix, c)
+	bad := func(name, format string, args ...any) {
+		out = append(out, fmt.Errorf(prefix+name+": "+format, args...))
 	}
 	for _, v := range []struct{ name, url string }{{"DATABASE_URL", c.DatabaseURL}, {"RELAY_DATABASE_URL", c.RelayDatabaseURL}} {
-		if u, err := url.Parse(v.url); v.url != "" && (err != nil || !strings.HasPrefix(u.Scheme, "postgres")) {
-			bad(v.name, "must be postgres://…") // not quoted: it holds a password
+		if err := pgsession.CheckURL(v.url); v.url != "" && err != nil {
+			bad(v.name, "%w", err)
 		}
 	}
 	if _, _, err := net.SplitHostPort(c.HTTPAddr); err != nil {

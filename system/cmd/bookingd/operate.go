@@ -84,7 +84,6 @@ func reEmitCommand(out io.Writer) *cobra.Command {
 	cmd.Flags().BoolVar(&unanswered, "unanswered", false, "select all cancelled bookings without a final status of their email")
 	cmd.Flags().Var((*duration.Flag)(&age), "older-than", "with --unanswered: only bookings cancelled at least this long ago; use more than the lag of both topics")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print the selected bookings")
-	cmd.Flags().SetNormalizeFunc(renamedFlags)
 	return cmd
 }
 

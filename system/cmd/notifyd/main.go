@@ -76,9 +76,6 @@ func command(out io.Writer) *cobra.Command {
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withConfig(out, func(cfg config.Config, log *slog.Logger) error {
-				for _, warning := range cfg.Warnings() {
-					log.Warn(warning)
-				}
 				return notify.Run(cmd.Context(), cfg, log)
 			})
 		},
@@ -133,9 +130,6 @@ func withConfig(out io.Writer, f func(config.Config, *slog.Logger) error) error 
 		return err
 	}
 	log := logging.New(out, cfg.LogLevel).With("instance", cfg.Instance)
-	for _, name := range config.Unknown() {
-		log.Warn("unknown environment variable ignored", "variable", name)
-	}
 	return f(cfg, log)
 }
 

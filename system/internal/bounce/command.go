@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"mailproof/system/internal/secreturl"
 )
 
 // tempFailure makes a mail server keep the email and run the command again.
@@ -61,6 +63,9 @@ func post(ctx context.Context, args []string, password string, email io.Reader) 
 	target, err := url.Parse(first(args))
 	if err != nil || len(args) != 1 || target.Host == "" {
 		return errors.New("bounce takes one argument, the URL of WEBHOOK_ADDR, such as http://127.0.0.1:8082")
+	}
+	if err := secreturl.Check(args[0]); err != nil {
+		return fmt.Errorf("the URL %w", err)
 	}
 	if target.Path == "" || target.Path == "/" {
 		target.Path = emailPath

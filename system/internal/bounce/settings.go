@@ -17,7 +17,7 @@ type Settings struct {
 	EmailWebhookDisabled    bool   `env:"EMAIL_WEBHOOK_DISABLED" envDefault:"false" doc:"closes /webhooks/email at WEBHOOK_ADDR, which takes bounce emails"`
 	EmailWebhookPassword    string `env:"EMAIL_WEBHOOK_PASSWORD" secret:"all" doc:"password for /webhooks/email by basic authentication, with any user; NEW,OLD accepts both; empty: none is needed"`
 	SESWebhookPassword      string `env:"SES_WEBHOOK_PASSWORD" secret:"all" doc:"password that SNS sends to /webhooks/ses at WEBHOOK_ADDR by basic authentication, with any user; NEW,OLD accepts both; empty: not accepted"`
-	SendGridWebhookKey      string `env:"SENDGRID_WEBHOOK_KEY" doc:"verification key of SendGrid's signed event webhook to /webhooks/sendgrid at WEBHOOK_ADDR; NEW,OLD accepts both; empty: not accepted"`
+	SendGridWebhookKey      string `env:"SENDGRID_WEBHOOK_KEY" lines:"several" doc:"verification key of SendGrid's signed event webhook to /webhooks/sendgrid at WEBHOOK_ADDR; NEW,OLD accepts both; empty: not accepted"`
 	PostmarkWebhookPassword string `env:"POSTMARK_WEBHOOK_PASSWORD" secret:"all" doc:"password that Postmark sends to /webhooks/postmark at WEBHOOK_ADDR by basic authentication, with any user; NEW,OLD accepts both; empty: not accepted"`
 	MailgunWebhookKey       string `env:"MAILGUN_WEBHOOK_KEY" secret:"all" doc:"HTTP webhook signing key of Mailgun, for /webhooks/mailgun at WEBHOOK_ADDR; NEW,OLD accepts both; empty: not accepted"`
 }

@@ -5,15 +5,17 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
+	"unicode"
 
 	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/internal/failover"
+	"mailproof/system/internal/secreturl"
 	"mailproof/system/internal/sendtoken"
 	"mailproof/system/mail"
+	"mailproof/system/pgsession"
 )
 
 const (
@@ -70,30 +72,38 @@ func (s Settings) CheckSending() error {
 
 // checkURLs quotes no value, because a URL may hold a password.
 func (s Settings) checkURLs(bad report) {
-	if !isConnectionString(s.DatabaseURL) {
-		bad("DATABASE_URL: is not a URL")
+	if err := pgsession.CheckURL(s.DatabaseURL); err != nil {
+		bad("DATABASE_URL: %w", err)
 	}
 	for _, text := range s.AMQPURLs {
-		if _, ok := parseURL(text, "amqp", "amqps"); !ok {
-			bad("AMQP_URLS: each must be amqp://… or amqps://…")
-			break
+		if err := checkURL(text, "amqp", "amqps"); err != nil {
+			bad("AMQP_URLS: each URL %w", err)
 		}
 	}
-	if s.ProviderLogURL != "" {
-		if u, ok := parseURL(s.ProviderLogURL, "http", "https"); !ok || u.Host == "" {
-			bad("PROVIDER_LOG_URL: must be http://… or https://…")
-		}
+	if err := checkWebURL(s.ProviderLogURL); err != nil {
+		bad("PROVIDER_LOG_URL: %w", err)
+	}
+	if err := checkWebURL(s.AlertWebhook); err != nil {
+		bad("ALERT_WEBHOOK: %w", err)
 	}
 }
 
-// isConnectionString also accepts keywords, as in "host=db password=50%". pgx does not decide alone, because it
-// reads the certificates that a URL names, and the machine that checks a configuration may lack them.
-func isConnectionString(text string) bool {
-	if _, err := url.Parse(text); err == nil {
-		return true
+func checkURL(text string, schemes ...string) error {
+	if _, ok := parseURL(text, schemes...); !ok || strings.ContainsFunc(text, unicode.IsSpace) {
+		return fmt.Errorf("must be %s://…, without quotes or spaces; percent-encode special characters in a password", strings.Join(schemes, "://… or "))
 	}
-	_, err := pgconn.ParseConfig(text)
-	return err == nil
+	return secreturl.Check(text)
+}
+
+// checkWebURL accepts an empty text.
+func checkWebURL(text string) error {
+	if text == "" {
+		return nil
+	}
+	if u, ok := parseURL(text, "http", "https"); ok && u.Hostname() == "" {
+		return errors.New("has no host")
+	}
+	return checkURL(text, "http", "https")
 }
 
 func parseURL(text string, schemes ...string) (*url.URL, bool) {
@@ -142,7 +152,7 @@ func (s Settings) checkResend(bad report, policies map[string]delivery.Policy) {
 // isConfidential reports whether requests to a URL are encrypted, or stay on this machine.
 func isConfidential(text string) bool {
 	u, ok := parseURL(text, "http", "https")
-	if !ok || u.Host == "" {
+	if !ok || checkWebURL(text) != nil {
 		return false
 	}
 	return u.Scheme == "https" || httpserver.Loopback(u.Hostname())

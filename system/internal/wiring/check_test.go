@@ -1,11 +1,15 @@
 package wiring_test
 
 import (
+	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"mailproof/system/envconfig"
 	"mailproof/system/monolith"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
@@ -35,9 +39,20 @@ const resend = "TRANSPORT=resend;RESEND_API_KEY=re_1;"
 func TestBothProgramsRefuseTheSameSettings(t *testing.T) {
 	for _, c := range []struct{ variable, settings string }{
 		{"DATABASE_URL", "DATABASE_URL=postgres://u:hunter2%zz@127.0.0.1:1/x"},
+		{"DATABASE_URL", "DATABASE_URL=postgres://u%3Ahunter2@127.0.0.1:1/x"},
+		{"SMTP_OAUTH_TOKEN_URL", "SMTP_OAUTH_TOKEN_URL=https://shop:7/hunter2@127.0.0.1/token"},
 		{"AMQP_URLS", "AMQP_URLS=127.0.0.1:5672"},
+		{"AMQP_URLS", "AMQP_URLS=amqp://shop:hunter2:5672"},
 		{"AMQP_URLS", "AMQP_URLS=amqp://127.0.0.1:1,http://u:hunter2@127.0.0.1:1"},
 		{"PROVIDER_LOG_URL", "PROVIDER_LOG_URL=log.example.test"},
+		{"ALERT_WEBHOOK", "ALERT_WEBHOOK=chat.example.test/hunter2"},
+		{"ALERT_WEBHOOK", `ALERT_WEBHOOK="https://chat.example.test/hunter2"`},
+		{"ALERT_WEBHOOK", "ALERT_WEBHOOK=https://chat.example.test/hunter2 "},
+		{"ALERT_WEBHOOK", "ALERT_WEBHOOK=https:///hunter2"},
+		{"SMTP_TSL", "SMTP_TSL=starttls"},
+		{"SMTP_PORT", "SMTP_PORT=587"},
+		{"SMTP_PASSWORD", "SMTP_USER=shop;SMTP_PASSWORD=hunter2\n"},
+		{"TRANSPORT", "TRANSPORT=smtp://shop:hunter2@127.0.0.1"},
 		{"TRANSPORT", "TRANSPORT=pigeon"},
 		{"SMTP_ADDR", "SMTP_ADDR="},
 		{"SMTP_TLS", "SMTP_TLS=yes"},
@@ -76,6 +91,13 @@ func TestBothProgramsAcceptWhatCanRun(t *testing.T) {
 	for _, settings := range []string{
 		"DATABASE_URL=host=127.0.0.1 password=50%zz",
 		"DATABASE_URL=postgres://127.0.0.1:1,127.0.0.1:2/x?sslmode=verify-full&sslrootcert=on-another-machine.pem",
+		"DATABASE_URL=postgres://shop:a#b?c,d@127.0.0.1:1/x",
+		"DATABASE_URL=postgres://127.0.0.1:1/x?user=shop@project.iam&password=a@b",
+		"DATABASE_URL=postgres:///x?host=/run/cloudsql/project:region:instance",
+		"ALERT_WEBHOOK=https://chat.example.test/webhook/team@tenant/hook",
+		"SMTP_USER=shop@example.test;SMTP_PASSWORD= 'a b' ",
+		"HTTP_TOKEN=0123456789abcdef;SEND_TOKENS=a:a-:0123456789abcdef-a,\nb:b-:0123456789abcdef-b\n",
+		"SERVICE_HOST=10.0.0.11;PORT=tcp://10.0.0.11:8080",
 		"RESEND_URL=not used over SMTP",
 		resend + "SMTP_ADDR=;RESEND_URL=http://localhost:1",
 	} {
@@ -85,4 +107,54 @@ func TestBothProgramsAcceptWhatCanRun(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A password that is not percent-encoded has a part before and a part after its special character.
+func TestNoPartOfAPasswordIsShownOrTakenForAnAddress(t *testing.T) {
+	for _, setting := range []string{
+		"DATABASE_URL=postgres://shop:%s@127.0.0.1/emails",
+		"DATABASE_URL=postgres:/shop:%s@127.0.0.1/emails",
+		"DATABASE_URL=postgres:///shop:%s@127.0.0.1/emails",
+		"DATABASE_URL=postgresql+psycopg://shop:%s@127.0.0.1/emails?sslmode=disable",
+		"DATABASE_URL=shop:%s@127.0.0.1/emails",
+		"DATABASE_URL=postgres://127.0.0.1/emails&password=%s",
+		"DATABASE_URL=host=127.0.0.1 user= password=%s",
+		"DATABASE_URL=host=127.0.0.1,password=%s",
+		"AMQP_URLS=amqp://shop:%s@127.0.0.1,amqp://127.0.0.2",
+		"PROVIDER_LOG_URL=https://shop:%s@127.0.0.1/log",
+		"ALERT_WEBHOOK=https://shop:%s@127.0.0.1/hook",
+		"RESEND_URL=https://shop:%s@127.0.0.1",
+		"SMTP_ADDR=smtps://shop:%s@127.0.0.1:465",
+		"BACKUP_SMTP_ADDR=shop:%s@127.0.0.1:465",
+		"POOL=postgres://shop:%s@127.0.0.1/emails",
+	} {
+		for _, special := range []string{"", "/", "#", "?", ",", "@", ":", " ", "%", "=", "@a/", "/?a="} {
+			t.Run(setting+" "+special, func(t *testing.T) {
+				var shown []string
+				for _, err := range check(t, fmt.Sprintf(setting, "4711"+special+"Zq9x")) {
+					shown = append(shown, fmt.Sprint(err))
+				}
+				cfg, err := config.Load()
+				shown = append(shown, fmt.Sprint(envconfig.Vars(config.Prefix, cfg)))
+				if err == nil {
+					shown = append(shown, namedInErrors(t, cfg)...)
+				}
+				require.NotRegexp(t, "4711|Zq9x", strings.Join(shown, "\n"))
+			})
+		}
+	}
+}
+
+// namedInErrors returns what the libraries say about a server that they cannot reach.
+func namedInErrors(t *testing.T, cfg config.Config) []string {
+	t.Helper()
+	db, err := pgconn.ParseConfig(cfg.DatabaseURL)
+	require.NoError(t, err)
+	parts := []string{fmt.Sprint(db.Host, db.Port, db.User, db.Database, db.RuntimeParams), cfg.SMTPAddr, cfg.BackupSMTPAddr}
+	for _, text := range append(cfg.AMQPURLs, cfg.ProviderLogURL, cfg.AlertWebhook) {
+		u, err := url.Parse(text)
+		require.NoError(t, err)
+		parts = append(parts, u.Redacted())
+	}
+	return parts
 }

@@ -36,15 +36,15 @@ type Settings struct {
 
 	HTTPAddr     string `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" notifyd.doc:"health, metrics, /notifications, campaigns and the admin API" monolithd.doc:"orders, health and metrics"`
 	HTTPToken    string `env:"HTTP_TOKEN" secret:"all" notifyd.doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may" monolithd.doc:"token that clients send; empty: only programs on this machine may call"`
-	SendTokens   string `env:"SEND_TOKENS" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
+	SendTokens   string `env:"SEND_TOKENS" lines:"several" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
 	SupportToken string `env:"SUPPORT_TOKEN" secret:"all" doc:"token that can only read the page /support/; needs HTTP_TOKEN"`
-	WebhookAddr  string `env:"WEBHOOK_ADDR" notifyd.envDefault:"127.0.0.1:0" notifyd.doc:"the only address that the internet must reach: unsubscribe links, bounce emails, and the webhooks of the providers; while it is not set, HTTP_ADDR accepts those of Resend too" monolithd.doc:"the only address that the internet must reach: bounce emails, and the webhooks of SES, SendGrid, Postmark and Mailgun; empty: none"`
+	WebhookAddr  string `env:"WEBHOOK_ADDR" notifyd.envDefault:"127.0.0.1:0" notifyd.doc:"the only address that the internet must reach: unsubscribe links, bounce emails, and the webhooks of the providers" monolithd.doc:"the only address that the internet must reach: bounce emails, and the webhooks of SES, SendGrid, Postmark and Mailgun; empty: none"`
 
 	MailFrom  string `env:"MAIL_FROM" notifyd.envDefault:"tickets@example.test" monolithd.envDefault:"orders@example.test" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
 	Templates string `env:"TEMPLATES" doc:"folder of your own templates, read at the start; a file with the name of a built-in one replaces it; empty: the built-in ones"`
 
 	Transport    string `env:"TRANSPORT" envDefault:"smtp" doc:"smtp, or resend for Resend's HTTP API; emails stored for one are not sent over the other: drain before changing it"`
-	ResendURL    string `env:"RESEND_URL" envDefault:"https://api.resend.com" doc:"the API, without /emails"`
+	ResendURL    string `env:"RESEND_URL" envDefault:"https://api.resend.com" secret:"url" doc:"the API, without /emails"`
 	ResendAPIKey string `env:"RESEND_API_KEY" secret:"all" doc:"key of the API, must be set when the transport is resend"`
 	ResendList   string `env:"RESEND_LIST" envDefault:"on" doc:"with transport resend: on looks UNKNOWN emails up in the provider's list of emails; the key must be one that may read; off for one that may send only"`
 	// KeyLifetime and a lease end before the mail server forgets the key (OB-09).

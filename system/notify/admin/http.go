@@ -35,8 +35,6 @@ type Config struct {
 	Checks    []Check
 	Operator  Operator
 	Campaigns Campaigns
-	// Webhooks serves POST /webhooks/resend, which needs no token. nil: there is no such route.
-	Webhooks http.Handler
 	// Requests serves /notifications. nil: there are no such routes.
 	Requests *request.Service
 	// Page returns the handler of the support page. nil: there is none.
@@ -74,9 +72,6 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
 	mux.Handle("POST /campaigns/{id}/mails", s.http.Stream(http.HandlerFunc(s.sendCampaign)))
 	mux.Handle("/", s.http.Private(private))
-	if s.cfg.Webhooks != nil {
-		mux.Handle("POST /webhooks/resend", s.cfg.Webhooks)
-	}
 	if s.cfg.Requests != nil {
 		s.cfg.Requests.Routes(mux, s.http)
 	}

@@ -5,18 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"mailproof/system/httpserver"
 )
-
-func TestWebhooksNeedNoToken(t *testing.T) {
-	withToken := httpserver.Config{Token: "0123456789abcdef"}
-	hooks := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) })
-	status, _ := asker(t, Config{HTTP: withToken, Webhooks: hooks})(http.MethodPost, "/webhooks/resend", "application/json", "{}")
-	require.Equal(t, http.StatusAccepted, status)
-	status, _ = asker(t, Config{})(http.MethodPost, "/webhooks/resend", "application/json", "{}")
-	require.Equal(t, http.StatusNotFound, status)
-}
 
 func TestAFilterThatIsNotUnderstoodIsRefused(t *testing.T) {
 	get := serve(t, Config{})

@@ -66,7 +66,7 @@ type Config struct {
 	MarketingSMTPRate       float64 `env:"MARKETING_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
 	MarketingSMTPDailyQuota int     `env:"MARKETING_SMTP_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"as PROVIDER_DAILY_QUOTA, without a reserve"`
 
-	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
+	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" secret:"url" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
 	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the unsubscribe links, at least 32 characters; to change it, set OLD,NEW on every instance, and then NEW,OLD; empty: it is made once and kept in the database"`
 	UnsubscribeUnsigned string `env:"UNSUBSCRIBE_UNSIGNED" envDefault:"known" doc:"links without a signature, as earlier releases sent them: known (of campaigns that had rows at the upgrade), all or none"`
 
@@ -108,30 +108,27 @@ type Config struct {
 	Reconciler string `env:"RECONCILER" envDefault:"on" doc:"on or off: whether UNKNOWN emails are looked up"`
 
 	StaleAfter time.Duration `env:"STALE_AFTER" envDefault:"24h" doc:"an older event that asks for an email leaves an EXPIRED row and an alert; cancellations are never stale"`
-
-	earlier earlier
 }
 
 // Load reads the environment. The error names every variable that is missing,
-// wrong, or in conflict with another.
+// unknown, wrong, or in conflict with another.
 func Load() (Config, error) { return load(nil) }
 
 func load(vars map[string]string) (Config, error) {
-	vars, old, conflicts := translate(vars)
+	vars = envconfig.Copy(vars)
 	c, problems := envconfig.Read[Config](Prefix, vars)
 	c.Program = wiring.Notifyd
-	c.earlier = old
 	if len(problems) == 0 {
 		c = c.withDefaults()
 		c.TicketMaxConsumers = cmp.Or(c.TicketMaxConsumers, defaultMaxConsumers(c.TicketConsumers, vars[Prefix+"TICKET_CONSUMERS"] != ""))
 		c.UrgentMaxConsumers = cmp.Or(c.UrgentMaxConsumers, defaultMaxConsumers(c.UrgentConsumers, vars[Prefix+"URGENT_CONSUMERS"] != ""))
 		problems = c.problems()
 	}
-	problems = slices.Concat(problems, conflicts, c.Missing())
-	if len(problems) > 0 {
-		return c, fmt.Errorf("configuration (\"notifyd config\" explains every variable): %w", errors.Join(problems...))
+	problems = append(problems, c.Missing()...)
+	if c.ResendWebhookSecret != "" && vars[Prefix+"WEBHOOK_ADDR"] == "" {
+		problems = append(problems, errors.New(Prefix+"WEBHOOK_ADDR: must be set with RESEND_WEBHOOK_SECRET, because only that address accepts webhooks"))
 	}
-	return c, nil
+	return c, envconfig.Join(Prefix, problems)
 }
 
 // defaultMaxConsumers keeps the number that an operator has set: it may be all that the provider allows.
@@ -293,9 +290,6 @@ func (c Config) checkPromises(bad report) {
 	}
 }
 
-// Warnings names the settings that have a newer name.
-func (c Config) Warnings() []string { return slices.Clone(c.earlier.notes) }
-
 // Delivery is the row store's part.
 func (c Config) Delivery() delivery.Config {
 	marketing := failover.Primary
@@ -337,10 +331,3 @@ func (c Config) mailEvents() string {
 // Describe prints one line per variable: name, value, default, meaning. Secrets
 // are masked.
 func Describe(w io.Writer, c Config) error { return envconfig.Describe(w, Prefix, c) }
-
-// Unknown lists variables of the environment that start with [Prefix] and that
-// nobody reads: most likely a typing error.
-func Unknown() []string {
-	vars, _, _ := translate(nil) // Load reports the conflicts
-	return envconfig.Unknown[Config](Prefix, vars)
-}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"io"
 	"testing"
 	"time"
 
@@ -17,9 +16,9 @@ func loadWith(pairs ...string) (config, error) {
 	return load(vars)
 }
 
-func TestSettingsOfTheFirstReleaseReachTheRelay(t *testing.T) {
+func TestSettingsReachTheRelay(t *testing.T) {
 	t.Parallel()
-	cfg, err := loadWith("DOORBELL_EVERY", "70ms", "RELAY_DATABASE_URL", "postgres://direct.test/b", "RELAY_BATCH", "7",
+	cfg, err := loadWith("NOTIFY_EVERY", "70ms", "RELAY_DATABASE_URL", "postgres://direct.test/b", "RELAY_BATCH", "7",
 		"RELAY_PRODUCE_TIMEOUT", "3s", "RELAY_DELIVERY_TIMEOUT", "4s", "OUTBOX_RETENTION", "720h")
 	require.NoError(t, err)
 	require.Equal(t, 70*time.Millisecond, cfg.NotifyEvery)
@@ -27,16 +26,18 @@ func TestSettingsOfTheFirstReleaseReachTheRelay(t *testing.T) {
 	require.Equal(t, []any{"postgres://direct.test/b", 7, 3 * time.Second, 4 * time.Second, 720 * time.Hour},
 		[]any{relay.DatabaseURL, relay.BatchSize, relay.ProduceTimeout, relay.DeliveryTimeout, relay.Retention})
 
-	cfg, err = loadWith("DOORBELL_EVERY", "1000ms", "NOTIFY_EVERY", "1s")
-	require.NoError(t, err, "both names agree")
+	cfg, err = loadWith()
+	require.NoError(t, err)
 	require.Equal(t, cfg.DatabaseURL, relayConfig(cfg, nil).DatabaseURL)
 }
 
-func TestWrongSettingsOfTheFirstReleaseAreNamed(t *testing.T) {
+func TestWrongSettingsAreNamed(t *testing.T) {
 	t.Parallel()
 	for _, pairs := range [][]string{
-		{"DOORBELL_EVERY", "20ms", "NOTIFY_EVERY", "30ms"},
-		{"DOORBELL_EVERY", "often"},
+		{"NOTIFY_EVERY", "often"},
+		{"DATABASE_URL", "postgres://shop:/hunter2@db.test/b"},
+		{"RELAY_DATABASE_URL", "postgres://shop:7/hunter2@db.test/b"},
+		{"HTTP_ADDR", "http://shop:hunter2@127.0.0.1:8080"},
 		{"RELAY_DATABASE_URL", "mysql://direct.test/b"},
 		{"RELAY_BATCH", "5001"},
 		{"RELAY_DELIVERY_TIMEOUT", "10s"},
@@ -45,13 +46,16 @@ func TestWrongSettingsOfTheFirstReleaseAreNamed(t *testing.T) {
 		_, err := loadWith(pairs...)
 		require.ErrorContains(t, err, prefix+pairs[0]+": ")
 		require.NotContains(t, err.Error(), "no such variable")
+		require.NotContains(t, err.Error(), "hunter2")
 	}
 }
 
-func TestLeftoversIsUnanswered(t *testing.T) {
+func TestARetiredVariableStopsTheServiceAndItsMigration(t *testing.T) {
 	t.Parallel()
-	cmd := reEmitCommand(io.Discard)
-	require.NoError(t, cmd.ParseFlags([]string{"--leftovers"}))
-	require.Equal(t, "true", cmd.Flag("unanswered").Value.String())
-	require.NotContains(t, cmd.UsageString(), "leftovers")
+	vars := map[string]string{prefix + "DATABASE_URL": "postgres://db.test/b", prefix + "DOORBELL_EVERY": "10ms"}
+	const want = "BOOKINGD_DOORBELL_EVERY: is retired: replace it with BOOKINGD_NOTIFY_EVERY"
+	_, err := load(vars)
+	require.ErrorContains(t, err, want)
+	_, err = loadDatabaseURL(vars)
+	require.ErrorContains(t, err, want)
 }
