@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"time"
@@ -36,10 +37,24 @@ func (s *Store) CampaignStopped(ctx context.Context, campaignID string) (*time.T
 	return &at[0], nil
 }
 
+// ErrCampaignPurged refuses the emails of a campaign that has lost a row.
+var ErrCampaignPurged = errors.New("the retention has deleted emails of this campaign, so its recipients could get a second one. " +
+	"For a new campaign, use a new id")
+
+// CampaignPurged reports whether any row of the campaign was deleted.
+func (s *Store) CampaignPurged(ctx context.Context, campaignID string) (bool, error) {
+	purged, err := scalar[bool](ctx, s.db, sqlCampaignPurged, campaignID)
+	if err != nil {
+		return false, fmt.Errorf("campaign %q: %w", campaignID, err)
+	}
+	return purged, nil
+}
+
 // CampaignState is a campaign as its rows show it. Times are the database's; nil
 // where there is none yet.
 type CampaignState struct {
 	StoppedAt                   *time.Time
+	Purged                      bool // the other fields leave out the rows that were deleted
 	Total                       int64
 	Suppressed                  int64            // are CANCELLED because of their address, or wait for that
 	Counts                      map[Status]int64 // of states that have rows
@@ -53,6 +68,9 @@ func (s *Store) Campaign(ctx context.Context, campaignID string) (CampaignState,
 	c := CampaignState{Counts: map[Status]int64{}}
 	var err error
 	if c.StoppedAt, err = s.CampaignStopped(ctx, campaignID); err != nil {
+		return c, err
+	}
+	if c.Purged, err = s.CampaignPurged(ctx, campaignID); err != nil {
 		return c, err
 	}
 	res, err := s.db.Query(ctx, sqlCampaignState, campaignID)

@@ -295,7 +295,7 @@ func (i Inserted) NeedsMessage() bool {
 // Insert makes the rows that do not exist yet, and says for each input, in
 // order, which row there is now (E1–E3 of A2-10). Two callers with the same
 // key: the second waits for the first's transaction, then finds its row
-// (A2-11).
+// (A2-11). A campaign that has lost a row gets no new one, but [ErrCampaignPurged].
 func (s *Store) Insert(ctx context.Context, rows []NewRow) ([]Inserted, error) {
 	if len(rows) == 0 {
 		return nil, nil
@@ -364,6 +364,9 @@ func (s *Store) lookAtInserted(ctx context.Context, rows []NewRow, others []int,
 		clash := !ok || madeBy[r.ID] > i // a later input got the key, so it was free
 		if clash {
 			r, ok = byEvent[rows[i].EventID]
+		}
+		if !ok && rows[i].CampaignID != "" { // the insert has left the row out, or the row was deleted meanwhile
+			return ErrCampaignPurged
 		}
 		if !ok {
 			// The conflicting row was deleted meanwhile.

@@ -81,7 +81,7 @@
 // A cancellation names a booking up to a generation, or a request, whatever rows they have or get. It is
 // held from when it is received (package holds), and then stored. The function cancellation_of
 // reads both: for sendable, and for a trigger that also refuses the claims of earlier releases (migration 00014).
-// A hold changes no row. Only an operator ends it without storing its cancellation.
+// A stored cancellation is never deleted. A hold changes no row. Only an operator ends it without storing its cancellation.
 //
 // unsettled counts the attempts whose outcome is not durably known. A claim adds one; a definite
 // refusal by the token's holder takes it back; a lost reply, a crash and a takeover leave it. It is

@@ -267,22 +267,6 @@ func TestDeadRowsByFilter(t *testing.T) {
 	require.Len(t, must(b.ByIDs(t.Context(), []uuid.UUID{late, uuid.New()}))(t), 1)
 }
 
-// Cancels are forgotten with the tombstones, not before (C-11).
-func TestCancelsAreForgottenWithTheirTombstones(t *testing.T) {
-	t.Parallel()
-	b := newBench(t, AtLeastOnce)
-	b.cancel("1", 1)
-	must(b.DeleteFinished(t.Context(), time.Hour, 10))(t)
-	count := func() (n int) {
-		require.NoError(t, b.pool.QueryRow(t.Context(), `SELECT count(*) FROM cancelled_bookings`).Scan(&n))
-		return n
-	}
-	require.Equal(t, 1, count())
-	b.exec(`UPDATE cancelled_bookings SET cancelled_at = now() - interval '2 hours'`)
-	must(b.DeleteFinished(t.Context(), time.Hour, 10))(t)
-	require.Zero(t, count())
-}
-
 func TestMailEventsAreChecked(t *testing.T) {
 	t.Parallel()
 	body, err := json.Marshal(contract.MailEvent{EventID: "e", EventType: contract.EmailSent, Schema: 1, Version: 3, DedupeKey: "k", BookingID: "b", Generation: 1})

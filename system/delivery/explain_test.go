@@ -195,6 +195,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	explainOnly(t, s, retractBounce(Config{Events: "mail.events"}.topicOfRow()), "ticket:1")
 	require.NoError(t, s.StopCampaign(ctx, "spring"))
 	must(s.CampaignStopped(ctx, "spring"))(t)
+	must(s.CampaignPurged(ctx, "spring"))(t)
 	must(s.Campaign(ctx, "spring-3"))(t)
 	runSuppressions(t, s, r)
 	// The ends that a refused claim brings about.

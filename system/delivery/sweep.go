@@ -152,13 +152,11 @@ func (s *Store) UnknownRows(ctx context.Context, after After, limit int) ([]Row,
 // DeleteFinished removes up to limit SENT, CANCELLED and EXPIRED rows whose last
 // transition is older than keep, and says how many. keep must exceed the
 // broker's retention: a key that is gone can be sent again (A2-13, C-11).
+// The ids of campaigns and the cancellations of bookings stay for ever.
 func (s *Store) DeleteFinished(ctx context.Context, keep time.Duration, limit int) (int64, error) {
 	tag, err := s.db.Exec(ctx, sqlDeleteFinished, keep, limit)
 	if err != nil {
 		return 0, fmt.Errorf("delete finished rows for %s: %w", keep, err)
-	}
-	if _, err := s.db.Exec(ctx, sqlDeleteCancels, keep, limit); err != nil {
-		return 0, fmt.Errorf("delete cancellations older than %s: %w", keep, err)
 	}
 	return tag.RowsAffected(), nil
 }

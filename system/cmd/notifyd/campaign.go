@@ -46,7 +46,7 @@ func campaignSendCommand(out io.Writer) *cobra.Command {
 			"and may have name, locale and link; a custom template needs the fields that it shows.\n" +
 			"They come from the list, or else from the flags. Check the list with --dry-run first. Without it, an\n" +
 			"invalid line ends the command with its number, after the lines before it were accepted. Correct the line and repeat\n" +
-			"the command: nobody gets a second email of the campaign while the row of the first is kept (NOTIFYD_RETENTION).",
+			"the command: nobody gets a second email of the campaign. Once the retention has deleted an email, the id is refused.",
 		Example: `  notifyd campaign send spring-26 --template offer --file subscribers.csv --headline "Half price" --text "Tonight only." --dry-run
   notifyd campaign send spring-26 --template offer --expires-at 2027-12-24T18:00:00Z < recipients.ndjson`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"mailproof/system/contract"
+	"mailproof/system/delivery"
 	"mailproof/system/httpserver"
 	"mailproof/system/notify/campaign"
 )
@@ -131,10 +132,10 @@ func (s *Server) campaignFailure(err error) (status int, text string) {
 	switch {
 	case errors.Is(err, campaign.ErrInvalid), errors.Is(err, campaign.ErrBody), errors.As(err, &bad):
 		return http.StatusBadRequest, err.Error()
-	case errors.Is(err, campaign.ErrStopped):
+	case errors.Is(err, campaign.ErrStopped), errors.Is(err, delivery.ErrCampaignPurged):
 		return http.StatusConflict, err.Error()
 	}
 	s.cfg.Log.Warn("request about a campaign failed", "error", err)
 	return http.StatusServiceUnavailable, "the database or RabbitMQ did not answer in time: repeat the request. " +
-		"Nobody gets a second email of this campaign while the row of the first is kept (NOTIFYD_RETENTION)"
+		"Nobody gets a second email of this campaign"
 }

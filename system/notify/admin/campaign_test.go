@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/system/delivery"
 	"mailproof/system/notify/campaign"
 )
 
@@ -62,6 +63,7 @@ func TestCampaignRefusals(t *testing.T) {
 		says   string
 	}{
 		"bad line":    {&campaign.LineError{Line: 4, Reason: "data.text is empty"}, http.StatusBadRequest, `{"error":"line 4: data.text is empty","line":4,"campaign":"x","read":3,"new":2,"known":1}`},
+		"purged":      {delivery.ErrCampaignPurged, http.StatusConflict, `{"error":"` + delivery.ErrCampaignPurged.Error() + `","campaign":"x","read":3,"new":2,"known":1}`},
 		"stopped":     {campaign.ErrStopped, http.StatusConflict, `{"error":"the campaign was stopped: use a new id","campaign":"x","read":3,"new":2,"known":1}`},
 		"invalid":     {campaign.ErrInvalid, http.StatusBadRequest, `{"error":"invalid campaign request","campaign":"x","read":3,"new":2,"known":1}`},
 		"unavailable": {errors.New("dial tcp: secret"), http.StatusServiceUnavailable, ""},

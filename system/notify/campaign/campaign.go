@@ -8,9 +8,8 @@
 //   - The call may be repeated, whole or in part, after any crash. A recipient has
 //     one row per campaign, because its key derives from the campaign and the address
 //     ([contract.CampaignKey]). The first repeat publishes the waiting rows again, which
-//     the claim makes harmless, and later repeats do not. This holds
-//     while rows are kept (NOTIFYD_RETENTION after the email has ended): a later call
-//     makes new emails.
+//     the claim makes harmless, and later repeats do not. Once the retention has
+//     deleted a row of the campaign, each call gets [delivery.ErrCampaignPurged].
 //   - Memory is limited by the batches in progress, whatever the length of the call.
 //   - Inserted rows are published even if the caller disconnects.
 //   - Emails that may be sent only later get no message here, but one from package
@@ -78,6 +77,7 @@ type Store interface {
 	Insert(ctx context.Context, rows []delivery.NewRow) ([]delivery.Inserted, error)
 	MarkPublished(ctx context.Context, ids []uuid.UUID) error
 	CampaignStopped(ctx context.Context, id string) (*time.Time, error)
+	CampaignPurged(ctx context.Context, id string) (bool, error)
 	StopCampaign(ctx context.Context, id string) error
 	Campaign(ctx context.Context, id string) (delivery.CampaignState, error)
 	CountDue(ctx context.Context, t contract.MailType) (int64, error)
@@ -272,10 +272,16 @@ func (s *Service) Show(ctx context.Context, id string) (State, error) {
 func (s *Service) step(ctx context.Context, duty string, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Step)
 	defer cancel()
-	if err := s.cfg.Retry.Do(ctx, duty, s.cfg.IsDataError, f); err != nil {
+	if err := s.cfg.Retry.Do(ctx, duty, s.isFinal, f); err != nil {
 		return fmt.Errorf("%s: %w", duty, err)
 	}
 	return nil
+}
+
+// isFinal reports an error that no repetition repairs.
+func (s *Service) isFinal(err error) bool {
+	isDataError := s.cfg.IsDataError != nil && s.cfg.IsDataError(err)
+	return isDataError || errors.Is(err, delivery.ErrCampaignPurged)
 }
 
 // intake is one call in progress.
@@ -293,6 +299,9 @@ type intake struct {
 // run reads the lines and hands batches on.
 func (in *intake) run(ctx context.Context) error {
 	if err := in.refuseStopped(ctx); err != nil {
+		return err
+	}
+	if err := in.refusePurged(ctx); err != nil {
 		return err
 	}
 	in.began, _ = uuid.NewV7() // if it fails, so does the insert
@@ -348,6 +357,19 @@ func (in *intake) refuseStopped(ctx context.Context) error {
 	})
 	if err == nil && at != nil {
 		err = ErrStopped
+	}
+	return err
+}
+
+// refusePurged asks once. If the first row is deleted during the call, the insert refuses.
+func (in *intake) refusePurged(ctx context.Context) error {
+	var purged bool
+	err := in.service.step(ctx, "check whether the campaign is purged", func(ctx context.Context) (err error) {
+		purged, err = in.service.cfg.Store.CampaignPurged(ctx, in.request.ID)
+		return err
+	})
+	if err == nil && purged {
+		err = delivery.ErrCampaignPurged
 	}
 	return err
 }

@@ -38,6 +38,7 @@ type world struct {
 	rows    map[string]*delivery.Row // by dedupe key
 	wakeUps map[string][]string      // exchanges of the messages, by dedupe key
 	stopped map[string]bool
+	purged  bool
 	steps   []string
 	away    map[string]int
 	log     bytes.Buffer
@@ -74,6 +75,12 @@ func (w *world) CampaignStopped(_ context.Context, id string) (*time.Time, error
 	return nil, nil
 }
 
+func (w *world) CampaignPurged(context.Context, string) (bool, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.purged, nil
+}
+
 func (w *world) StopCampaign(_ context.Context, id string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -97,6 +104,9 @@ func (w *world) Insert(_ context.Context, rows []delivery.NewRow) ([]delivery.In
 	defer w.mu.Unlock()
 	if err := w.step("insert"); err != nil {
 		return nil, err
+	}
+	if w.purged {
+		return nil, delivery.ErrCampaignPurged
 	}
 	out := make([]delivery.Inserted, len(rows))
 	for i, r := range rows {

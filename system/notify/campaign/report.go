@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/system/delivery"
 	"mailproof/system/mail"
 )
 
@@ -74,13 +75,16 @@ func check(ctx context.Context, r Request, now time.Time, suppressions Suppressi
 	if err := r.validate(now, n); err != nil {
 		return receipt, err
 	}
+	counts := tally{store: suppressions, notes: n}
+	if counts.isPurged(ctx, r.ID) {
+		return receipt, delivery.ErrCampaignPurged
+	}
 	l, err := openLines(r, n)
 	if err != nil {
 		return receipt, err
 	}
 	defer l.close()
 	var first *LineError
-	counts := tally{store: suppressions, notes: n}
 	for err == nil {
 		var one Line
 		if one, err = l.next(); err == nil {

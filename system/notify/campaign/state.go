@@ -23,7 +23,7 @@ type State struct {
 	LastAccepted  *time.Time       `json:"last_accepted,omitempty"`
 	FirstSent     *time.Time       `json:"first_sent,omitempty"`
 	LastSent      *time.Time       `json:"last_sent,omitempty"`
-	// Warning is set for a campaign without emails.
+	// Warning is set for a campaign without emails, or with deleted ones.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -32,7 +32,10 @@ func stateOf(id string, c delivery.CampaignState) State {
 		Campaign: id, Stopped: c.StoppedAt != nil, StoppedAt: c.StoppedAt, Total: c.Total, Suppressed: c.Suppressed, Counts: map[string]int64{},
 		FirstAccepted: c.FirstAccepted, LastAccepted: c.LastAccepted, FirstSent: c.FirstSent, LastSent: c.LastSent,
 	}
-	if c.Total == 0 {
+	switch {
+	case c.Purged:
+		s.Warning = "the retention has deleted emails of this campaign: they are not counted, and it accepts no more"
+	case c.Total == 0:
 		s.Warning = "this campaign has no emails: check the spelling of its id"
 	}
 	for status, n := range c.Counts {

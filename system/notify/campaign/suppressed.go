@@ -65,9 +65,10 @@ const (
 	tallyTimeout = 5 * time.Second
 )
 
-// keyFinder is an optional method of [Suppressions], which a [delivery.Store] has.
+// keyFinder has the optional methods of [Suppressions], which a [delivery.Store] has.
 type keyFinder interface {
 	ExistingKeys(ctx context.Context, keys []string) ([]string, error)
+	CampaignPurged(ctx context.Context, id string) (bool, error)
 }
 
 // tally counts what the addresses of a dry run would become. Without a database the lines are still checked.
@@ -77,6 +78,18 @@ type tally struct {
 	keys  []string
 
 	all, existing, suppressed distinct
+}
+
+// isPurged reports that a real call would be refused. If the database does not answer, flush says so.
+func (t *tally) isPurged(ctx context.Context, campaignID string) bool {
+	finder, ok := t.store.(keyFinder)
+	if !ok {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, tallyTimeout)
+	defer cancel()
+	purged, _ := finder.CampaignPurged(ctx, campaignID)
+	return purged
 }
 
 func (t *tally) add(ctx context.Context, campaignID, address string) {

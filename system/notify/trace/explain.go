@@ -196,7 +196,7 @@ func cancelled(s Report, m Mail) []string {
 	case before(m.FirstClaimed, at) && m.CancelAsked:
 		return []string{fmt.Sprintf("%s: cancelled too late: an attempt had started before the cancellation was received, and was accepted %s after it", m.DedupeKey, gap(at, *m.SentAt))}
 	case m.Created.After(at):
-		return []string{m.DedupeKey + ": DEFECT: its row was created after the cancellation, and no tombstone stopped it (a tombstone is deleted after " + s.variable("RETENTION") + ")"}
+		return []string{m.DedupeKey + ": DEFECT: its row was created after the cancellation, and no tombstone stopped it"}
 	default:
 		return []string{m.DedupeKey + ": DEFECT: an attempt started after the cancellation was received"}
 	}
