@@ -98,6 +98,8 @@ type Row struct {
 	ProviderToken int64
 	// BackupRejected: the backup has rejected the email for good, so it waits for the primary. A replay clears it.
 	BackupRejected bool
+	// UnrenderableSince is when a process first found that its templates do not fit the message. A replay clears it.
+	UnrenderableSince *time.Time
 
 	// Attachments are set only for rendering, from [Store.Attachments].
 	Attachments []contract.Attachment
@@ -119,7 +121,7 @@ func (r *Row) dest() []any {
 		&r.CancelAsked, &r.LateAccepted, &r.LateProviderID,
 		&r.LockedUntil, &r.NextAttemptAt, &r.SendAfter, &r.ExpiresAt, &r.PublishedAt, &r.DLQPublishedAt,
 		&r.FirstClaimedAt, &r.ProviderMsgID, &r.LastError, &r.Recoveries, &r.CreatedAt, &r.ChangedAt, &r.SentAt, &r.Version,
-		&r.DiscardedAt, &r.Provider, &r.ProviderToken, &r.BackupRejected,
+		&r.DiscardedAt, &r.Provider, &r.ProviderToken, &r.BackupRejected, &r.UnrenderableSince,
 	}
 }
 
@@ -506,6 +508,8 @@ type Refusal struct {
 	HardBounce bool
 	// BackupRejected makes [Store.Transient] set [Row.BackupRejected].
 	BackupRejected bool
+	// Unrenderable makes [Store.Transient] set [Row.UnrenderableSince], unless it is set.
+	Unrenderable bool
 	// Replies are set if the attempt had two providers, so that each is kept as an attempt of its own.
 	// The first one has decided what the attempt costs.
 	Replies [2]Reply
@@ -520,7 +524,8 @@ func (s *Store) Transient(ctx context.Context, id uuid.UUID, token int64, r Refu
 		after = &r.RetryAfter
 	}
 	args := []any{id, token, r.Free, after, s.cfg.RetryDelays, r.Err, r.BackupRejected}
-	out, found, err := s.transition(ctx, sqlTransient, append(args, r.replies()...)...)
+	args = append(args, r.replies()...)
+	out, found, err := s.transition(ctx, sqlTransient, append(args, r.Unrenderable)...)
 	return s.orRefused(ctx, "transient", id, out, found, err)
 }
 

@@ -102,8 +102,16 @@ func (in Rendering) WantedLocale() string {
 	return cmp.Or(in.Locale, in.Campaign.Locale, in.Data.Locale)
 }
 
+// TemplateMismatchError says that the templates do not fit a request or a campaign's email: a template is missing,
+// or a field. Each such message was rendered before it was accepted, so the process that accepted it had other
+// templates. A ticket's template and fields are always there, so a ticket never gets this error.
+type TemplateMismatchError struct{ Err error }
+
+func (e *TemplateMismatchError) Error() string { return e.Err.Error() }
+func (e *TemplateMismatchError) Unwrap() error { return e.Err }
+
 // Render makes the email. Each error is a [PermanentError]: the same row would
-// fail in the same way at the next attempt (AC5).
+// fail in the same way at this renderer's next attempt (AC5). It may wrap a [TemplateMismatchError].
 func (r *Renderer) Render(in Rendering) (Message, error) { return r.render(in, r.compose) }
 
 func (r *Renderer) render(in Rendering, compose func(Rendering, parts) ([]byte, error)) (Message, error) {
@@ -123,6 +131,9 @@ func (r *Renderer) body(in Rendering, compose func(Rendering, parts) ([]byte, er
 		return nil, err
 	}
 	p, err := r.parts(in)
+	if err != nil && in.Template != contract.TemplateTicketConfirmed {
+		return nil, &TemplateMismatchError{err}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -136,7 +136,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('kafka_positions') AND attname = 'topic_id')
 			AND to_regclass('purged_campaigns') IS NOT NULL
 			AND to_regclass('suppressions_rejected') IS NOT NULL AND to_regclass('log_reader') IS NOT NULL AND to_regclass('readiness_failures') IS NOT NULL
-			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'dot_token')`).Scan(&ok)
+			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'unrenderable_since')`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
 		}

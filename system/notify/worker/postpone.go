@@ -30,18 +30,22 @@ func postpone(why error, wait time.Duration) result {
 	return r
 }
 
-// postponeSpaced is postpone for a reason that may end at any time. The wait is the shortest retry delay, unless very
-// many emails have waited for long: their returns are then spaced out.
+// postponeSpaced is postpone for a reason that may end at any time.
 func (w *Worker) postponeSpaced(row delivery.Row, reason scheduler.Reason) result {
+	return postpone(because(reason), w.spacedWait(row))
+}
+
+// spacedWait is the shortest retry delay, unless very many emails have waited for long: their returns are then spaced out.
+func (w *Worker) spacedWait(row delivery.Row) time.Duration {
 	delays := w.cfg.RetryDelays
 	amongTickets := row.Type.IsUrgent() && w.class() != budget.Urgent // in monolithd's one lane
 	if ageAt(row, row.ChangedAt) < spacedAfter || amongTickets {
-		return postpone(because(reason), delays[0])
+		return delays[0]
 	}
 	now := w.cfg.Now()
 	w.returnMu.Lock()
 	defer w.returnMu.Unlock()
 	wait := min(max(w.lastReturn.Sub(now), 0)+postponedSpacing, delays[len(delays)-1])
 	w.lastReturn = now.Add(wait)
-	return postpone(because(reason), wakeup.RetryDelay(delays, wait))
+	return wakeup.RetryDelay(delays, wait)
 }

@@ -1,0 +1,54 @@
+package mail_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/system/contract"
+	"mailproof/system/mail"
+)
+
+func TestWhatOtherTemplatesCouldRenderIsAMismatch(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"code.en.txt":             `{{define "subject"}}Code{{end}}{{define "body"}}{{.code}} {{index . "valid for"}} {{.shop.city}}{{end}}`,
+		"code.en.sms":             `{{.code}}`,
+		"sale.en.txt":             `{{define "subject"}}Sale{{end}}{{define "body"}}{{.coupon}} {{.Unsubscribe}}{{end}}`,
+		"ticket-confirmed.en.txt": `{{define "subject"}}Ticket{{end}}{{define "body"}}Seat {{with .Seats}}{{index . 1}}{{end}}{{end}}`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	templates, err := mail.LoadTemplates(dir)
+	require.NoError(t, err)
+	r, err := mail.NewRenderer(mail.RendererConfig{From: "shop@example.test", UnsubscribeURL: "https://example.test/out", Templates: templates})
+	require.NoError(t, err)
+
+	const address, phone = "anna@example.test", "+4915112345678"
+	for name, c := range map[string]struct {
+		in       mail.Rendering
+		mismatch bool
+	}{
+		"a template":            {mail.Rendering{To: address, Template: "invoice"}, true},
+		"a field":               {mail.Rendering{To: address, Template: "code"}, true},
+		"a field of index":      {mail.Rendering{To: address, Template: "code", Fields: `{"code":1}`}, true},
+		"a nested field":        {mail.Rendering{To: address, Template: "code", Fields: `{"code":1,"valid for":2,"shop":"Ann's"}`}, true},
+		"an SMS template":       {mail.Rendering{To: phone, Channel: contract.SMS, Template: "invoice"}, true},
+		"a field of an SMS":     {mail.Rendering{To: phone, Channel: contract.SMS, Template: "code"}, true},
+		"a campaign's field":    {mail.Rendering{To: address, Template: "sale", Campaign: contract.CampaignData{Name: "Ann"}}, true},
+		"a malformed recipient": {mail.Rendering{To: "anna", Template: "invoice"}, false},
+		"a ticket's own values": {mail.Rendering{To: address, Template: contract.TemplateTicketConfirmed, Data: contract.EventData{Seats: []string{"A1"}}}, false},
+	} {
+		c.in.DedupeKey = "key"
+		for _, render := range []func(mail.Rendering) (mail.Message, error){r.Render, r.RenderResend} {
+			_, err := render(c.in)
+			require.Error(t, err, name)
+			_, isMismatch := errors.AsType[*mail.TemplateMismatchError](err)
+			require.Equal(t, c.mismatch, isMismatch, "%s: %v", name, err)
+		}
+	}
+}
