@@ -47,7 +47,6 @@ imports() {
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog|sendmail|overdue)$)/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/internal\/(snapshot|sendmail|overdue)$/ { print $1 " must not import " $2 ": the harness imports it" }
-    $2 == "mailproof/scenarios/apptest" { print $1 " must not import " $2 ", which only keeps released names" }
     $1 ~ /apptest\/(judge|facts|record|baseline|content|traits)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content|traits)|internal\/joblog|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/(internal\/apptest|scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
   # The simulations run the system's code, but expect nothing of it: from package contract they call only wire formats.

@@ -291,16 +291,6 @@ func peakConnections(ledger []smtp.Attempt) (peak int) {
 // burstRuns are the repeats of one sender.
 type burstRuns []burstRun
 
-// summarize replaces the samples of an earlier release with their percentiles.
-func (b burstRuns) summarize() {
-	for i, run := range b {
-		if len(run.Tickets) > 0 {
-			b[i].Latency = run.Tickets.percentiles()
-			b[i].Tickets = nil
-		}
-	}
-}
-
 // Cells returns the figures of a row of the document.
 func (b burstRuns) Cells() []string {
 	confirmed := spreadOver(b, func(r burstRun) float64 { return r.ConfirmedSeconds }).String() + " s"

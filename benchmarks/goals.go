@@ -132,14 +132,6 @@ func measured(s Spread, unit string) string {
 	return s.String() + unit
 }
 
-// backlog falls back on the section "latency", which included the same measurement in earlier releases.
-func (r *Result) backlog() *Comparison {
-	if r.Backlog == nil && len(r.Latency) > 0 && r.Latency[0].EmailMillis == 0 {
-		return &r.Latency[0]
-	}
-	return orZero(r.Backlog)
-}
-
 func (c *Comparison) tickets(layout string) Repeats {
 	for _, l := range c.Layouts {
 		if l.Name == layout {
@@ -155,23 +147,4 @@ func (c *Comparison) slowdown() Spread {
 	s := ratio(busy, idle, 0.95)
 	s.Median = ratio(busy.Pooled(), idle.Pooled(), 0.95).Median
 	return s
-}
-
-func (c *Comparison) upload() Spread {
-	if len(c.UploadSeconds) == 0 && c.HandOverSeconds > 0 { // a result of an earlier release
-		return spreadOf(c.HandOverSeconds)
-	}
-	return spreadOf(c.UploadSeconds...)
-}
-
-// drainRatio falls back on the sections "queues" and "marketing", which have one repeat of it.
-func (r *Result) drainRatio() Spread {
-	const releasedPrefetch = 10
-	fallsBack := len(r.Drains) == 0 && len(orZero(r.Marketing).Campaigns) > 0 && r.sameRun("queues", "marketing")
-	for _, q := range r.TicketQueue {
-		if fallsBack && q.Prefetch == releasedPrefetch {
-			return spreadOf(q.System / r.Marketing.Allowed(r.Machine.Cores))
-		}
-	}
-	return spreadOver(r.Drains, func(d drain) float64 { return d.PerSecond / d.ceiling(r.Machine.Cores) })
 }

@@ -32,7 +32,8 @@ func TestTheCampaignWithKillsIsRepeatedAndShownWithItsRange(t *testing.T) {
 
 func TestAFailedCampaignWithKillsKeepsTheEarlierOnes(t *testing.T) {
 	t.Parallel()
-	r := &runner{cfg: Config{Say: func(string) {}}, size: quickSize.repeated(2)}
+	r := &runner{cfg: Config{Say: func(string) {}}, size: quickSize}
+	r.size.killRepeats = 2
 	peer := &Peer{}
 	err := r.repeatKills(peer, func(s killedSender) (Killed, error) {
 		if len(peer.Killed) == 4 {

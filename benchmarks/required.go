@@ -81,14 +81,6 @@ func (r *Result) marketingRow() requiredRow {
 	return row
 }
 
-// withConsumers falls back on the largest number of consumers, because a quick run of an earlier release lacks the shipped one.
-func withConsumers(rates []QueueRate, consumers int) []QueueRate {
-	if !slices.ContainsFunc(rates, func(q QueueRate) bool { return q.Consumers == consumers }) {
-		consumers = rates[len(rates)-1].Consumers
-	}
-	return slices.DeleteFunc(slices.Clone(rates), func(q QueueRate) bool { return q.Consumers != consumers })
-}
-
 // throughputRow has a queue's rate at each prefetch.
 func throughputRow(queue string, rates []QueueRate, consumers int) requiredRow {
 	if len(rates) == 0 {

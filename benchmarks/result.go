@@ -83,12 +83,7 @@ type SectionOutcome struct {
 type Hops struct {
 	Idle     HopTimes `json:"idle"`
 	Baseline HopTimes `json:"baseline"`
-	// Deprecated: only results of earlier releases have it. See [Comparison].
-	Flooded HopTimes `json:"flooded,omitempty"`
-	// Deprecated: as Flooded.
-	Flood int `json:"flood,omitempty"`
-	// Deprecated: as Flooded.
-	MarketingPerSecond []float64 `json:"marketing_per_second,omitempty"`
+	floodedHops
 }
 
 // HopTimes are the latencies of tickets by the hop's name, see [hopNames].

@@ -24,8 +24,6 @@ type Config struct {
 	Merge bool
 	Quick bool
 	Seed  uint64
-	// Repeats of each measurement, at most [MaxRepeats]; 0 is the number that belongs to the size.
-	Repeats int
 	// From are folders of chaos runs whose evidence shows recovery.
 	From []string
 	// Command that repeats the run, and Revision of the program, for the document.
@@ -76,19 +74,6 @@ var (
 		sectionBound: 4 * time.Minute, runBound: 20 * time.Minute,
 	}
 )
-
-// MaxRepeats is the limit of [Config.Repeats].
-const MaxRepeats = 100
-
-// repeated returns the size with n repeats of each measurement, and with the time for them.
-func (s size) repeated(n int) size {
-	s.goalRepeats, s.longRepeats, s.burstRepeats, s.repeats = n, n, n, n
-	s.killRepeats = n
-	s.queueRepeats = n
-	s.uploadRepeats = n
-	s.sectionBound, s.runBound = time.Duration(n)*s.sectionBound, time.Duration(n)*s.runBound
-	return s
-}
 
 type runner struct {
 	cfg     Config
@@ -165,9 +150,6 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	r := &runner{cfg: cfg, size: fullSize}
 	if cfg.Quick {
 		r.size = quickSize
-	}
-	if cfg.Repeats > 0 {
-		r.size = r.size.repeated(cfg.Repeats)
 	}
 	machine, err := inspectMachine(ctx)
 	if err != nil {

@@ -5,7 +5,7 @@ native := help build install uninstall clean fmt mailpit simulate simulate-censu
 # These are commands of mailproof's image.
 in-image := demo chaos gate search fuzz
 # These need the source and Go, which that image lacks.
-in-go-image := test test-unit test-long test-properties cases generated chaos-all mutants crash-table results bench bench-all bench-quick
+in-go-image := test test-unit test-long test-properties cases generated chaos-all mutants crash-table results bench bench-all
 
 build-image := docker build -t mailproof -f packaging/Dockerfile .
 # "mailproof test", which the demo runs, creates namespaces.

@@ -37,7 +37,7 @@ func Write(dir string, s Summary) error {
 			return fmt.Errorf("report %s: %w", f.name, err)
 		}
 	}
-	return writeGateFiles(dir, s)
+	return writeGateFile(dir, s)
 }
 
 // replaceFile writes beside the target and renames, so that a reader never sees

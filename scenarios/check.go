@@ -80,15 +80,6 @@ func countingAttempts(run func(c *checking)) func(c *checking) {
 	}
 }
 
-// CheckNames returns the name of every check that a scenario can have.
-func CheckNames() []string {
-	names := verify.Names()
-	for _, c := range scenarioChecks() {
-		names = append(names, c.name)
-	}
-	return names
-}
-
 // checkers returns the scenarios' checks as package verify calls them. runner holds
 // what was measured while the system ran, and receives what they measure.
 func checkers(runner *runnerFindings) []verify.Checker {

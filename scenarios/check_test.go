@@ -31,7 +31,7 @@ func TestEveryScenarioNamesItsChecks(t *testing.T) {
 	for _, s := range All(Draw{}) {
 		for _, v := range s.Variants {
 			checks := s.of(v, 1).Checks
-			require.Subset(t, CheckNames(), checks, s.Name)
+			require.Subset(t, checkNames(), checks, s.Name)
 			for _, name := range checks {
 				used[name] = true
 			}
@@ -43,4 +43,13 @@ func TestEveryScenarioNamesItsChecks(t *testing.T) {
 	for _, c := range scenarioChecks() {
 		require.True(t, used[c.name], "no scenario has the check %s", c.name)
 	}
+}
+
+// checkNames returns the name of every check that a scenario can have.
+func checkNames() []string {
+	names := verify.Names()
+	for _, c := range scenarioChecks() {
+		names = append(names, c.name)
+	}
+	return names
 }

@@ -218,17 +218,6 @@ func (c Criterion) restsOn(scenario, variant string) bool {
 	}
 }
 
-// Alias returns the scenario behind the name of a criterion, "ac5"; ok is false for any
-// other name.
-func Alias(name string) (scenario string, ok bool) {
-	for _, c := range Criteria() {
-		if strings.EqualFold(c.ID, name) {
-			return c.Scenario, true
-		}
-	}
-	return "", false
-}
-
 // AsksForRealDelays reports that one of the names is a criterion that only the
 // delays of the requirements decide.
 func AsksForRealDelays(names []string) bool {

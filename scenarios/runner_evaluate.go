@@ -19,10 +19,7 @@ import (
 // Evaluate evaluates the evidence in a variant's folder by the checks that its history
 // names, and adds what the runner itself found. It needs no running system, so it gives
 // the same answer a year later.
-func Evaluate(dir string) (reports.Scenario, error) { return evaluateFolder(dir, false) }
-
-// evaluateFolder is [Evaluate]. justRun also saves the files that are made from the evidence.
-func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
+func Evaluate(dir string) (reports.Scenario, error) {
 	h, loadErr := evidence.Load(filepath.Join(dir, evidence.FileName))
 	found, foundErr := loadRunnerFindings(dir)
 	history, historyErr := fingerprint(filepath.Join(dir, evidence.FileName))
@@ -31,11 +28,6 @@ func evaluateFolder(dir string, justRun bool) (reports.Scenario, error) {
 		return reports.Scenario{}, err
 	}
 	e := verify.NewEvidence(h, verify.ColumnsOf(h))
-	if justRun && h.Meta != nil && h.Final != nil {
-		if err := saveSamples(dir, e); err != nil {
-			return reports.Scenario{}, err
-		}
-	}
 	checked := verify.Result{Verdict: verify.Invalid}
 	if !found.NeverReady {
 		checked = e.Evaluate(checkers(&found)...)

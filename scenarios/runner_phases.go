@@ -103,7 +103,7 @@ func (x *variantRun) evaluate(ctx context.Context) reports.Scenario {
 	if err := x.findings.save(x.dir); err != nil {
 		return x.broken(ctx, err)
 	}
-	result, err := evaluateFolder(x.dir, true)
+	result, err := Evaluate(x.dir)
 	if err != nil {
 		return x.broken(ctx, fmt.Errorf("evaluate: %w", err))
 	}

@@ -63,12 +63,13 @@ Content-Type: text/html; charset=UTF-8
 	} {
 		a := evidence.Attempt{ID: 1, Transport: "smtp", Key: "ticket:b1", Sender: "shop@example.test", Recipient: "zoe@customers.test", Subject: "Vé", From: 2, DotAt: 2, To: 2, Stored: true}
 		readEmail(&a, func(int64) ([]byte, bool) { return []byte(strings.Replace(right, c.old, c.changed, 1)), true })
-		res := verify.Evaluate(evidence.FromRecords([]evidence.Record{
+		h := evidence.FromRecords([]evidence.Record{
 			{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{Scenario: "s", Policy: "at-most-once", Server: "plain", Wall: now, Invariants: []string{"content-and-recipient"}}},
 			evidence.Op{Name: "confirm", Booking: "b1", Key: a.Key, Recipient: a.Recipient, Intended: 1, Call: 1, Return: 1, Outcome: evidence.OpOK, Email: want}.Record(),
 			{T: 2, Kind: evidence.KindAttempt, Attempt: &a},
 			{T: 3, Kind: evidence.KindFinal, Final: &evidence.Final{}},
-		}))
+		})
+		res := verify.NewEvidence(h, verify.ColumnsOf(h)).Evaluate()
 		if c.found == "" {
 			require.Empty(t, res.Findings, c.changed)
 			continue

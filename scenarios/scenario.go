@@ -453,14 +453,11 @@ func unknownScenario(given string, all []Scenario) error {
 	return fmt.Errorf("no scenario is called %q%s (chaos --list shows all)", name, spelling.Suggest(name, slices.Values(list(all))))
 }
 
-// earlierNames are also taken on the command line: the requirements' ids, and names
-// that scenarios had before.
-var earlierNames = map[string]string{
+// requirementIDs name their scenarios on the command line.
+var requirementIDs = map[string]string{
 	"t6.1": "duplicate-events", "t6.2": "kill-mid-send", "t6.3": "smtp-rejects-all", "t6.4": "permanent-errors",
 	"t6.5": "queue-leader-lost", "t6.6": "marketing-flood", "t6.7": "lost-reply", "t6.8": "dlq-replay",
-	"case-2": "broker-outage", "case-3": "offset-reset", "lab": "experiments", "campaigns": "campaign-intake",
-	"lab-cancel": "cancel-races", "lab-reconciled": "reconcile-log", "lab-webhooks": "reconcile-webhook", "lab-woken-worker": "expired-lease",
-	"trap-unreadable": "malformed-events", "part-rabbitmq": "rabbitmq-faults", "part-kafka": "kafka-faults", "part-postgres": "postgres-faults",
+	"case-2": "broker-outage", "case-3": "offset-reset",
 	"part-commit-lost": "lost-commit-reply", "part-shutdown": "shutdown", "part-late-start": "late-dependencies", "crash-short": "crash-sample",
 }
 
@@ -468,8 +465,8 @@ func withoutAliases(names []string) []string {
 	var plain []string
 	for _, n := range names {
 		name, policy, _ := strings.Cut(n, "/")
-		if today, ok := earlierNames[strings.ToLower(name)]; ok {
-			n = strings.TrimSuffix(today+"/"+policy, "/")
+		if scenario, ok := requirementIDs[strings.ToLower(name)]; ok {
+			n = strings.TrimSuffix(scenario+"/"+policy, "/")
 		}
 		if criteria, err := ChooseCriteria(Criteria(), []string{n}); err == nil {
 			plain = append(plain, criteria[0].names()...)

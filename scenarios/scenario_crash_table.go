@@ -105,7 +105,7 @@ func crashCellsOf(h *evidence.History, findings []verify.Finding) []CrashCell {
 	var cells []CrashCell
 	owner := map[string]int{} // email → its cell
 	for _, f := range h.Faults {
-		p, ok := points[CrashPointToday(f.Name)]
+		p, ok := points[crashPointToday(f.Name)]
 		if !ok {
 			continue
 		}

@@ -10,23 +10,6 @@ import (
 	"mailproof/internal/spelling"
 )
 
-// Needs is a set of things without which a fault of a schedule cannot work.
-//
-// Deprecated: use [faults.Needs].
-type Needs = faults.Needs
-
-// Deprecated: use those of package faults.
-const (
-	NeedsPipeline = faults.NeedsPipeline
-	NeedsSMTP     = faults.NeedsSMTP
-	NeedsHTTP     = faults.NeedsHTTP
-	NeedsAttempt  = faults.NeedsAttempt
-	NeedsServers  = faults.NeedsServers
-	NeedsDead     = faults.NeedsDead
-	NeedsDuration = faults.NeedsDuration
-	NeedsShare    = faults.NeedsShare
-)
-
 // FaultNeeds reports whether a fault of [ScheduledFaults] needs one of these.
 func FaultNeeds(name string, one faults.Needs) bool { return scheduledKind(name).Needs&one != 0 }
 

@@ -28,8 +28,6 @@ type benchFlags struct {
 	logs   string
 	from   []string
 	render string
-	// repeats is 0 for the number that belongs to the size of the run.
-	repeats int
 }
 
 // benchDocument is where the document of a whole run belongs.
@@ -104,7 +102,6 @@ The last four run only when --only names them; --from also runs recovery.`,
 	flags.StringVar(&f.logs, "logs", filepath.Join("runs", "bench"), "folder of the processes' logs")
 	flags.StringSliceVar(&f.from, "from", nil, "folders of chaos runs whose evidence shows recovery (with --only recovery: runs/latest)")
 	flags.StringVar(&f.render, "render", "", "write the document of this JSON file again, measure nothing")
-	repeatsFlag(flags, &f.repeats)
 	return cmd
 }
 
@@ -127,18 +124,12 @@ func (f benchFlags) again(binary string) string {
 		f.out = ""
 	}
 	words := typed("--quick", f.quick, "--only", strings.Join(f.only, ","), "--merge", f.merge, "--out", f.out, "--from", strings.Join(f.from, ","), "--seed", f.seed)
-	if f.repeats > 0 {
-		words = append(words, typed("--repeats", f.repeats)...)
-	}
 	return strings.Join(append([]string{binary, "bench"}, words...), " ")
 }
 
 func bench(ctx context.Context, binary string, f benchFlags, out io.Writer) error {
 	if err := benchmarks.Knows(f.only); err != nil {
 		return usage(fmt.Errorf("--only: %w", err))
-	}
-	if f.repeats < 0 || f.repeats > benchmarks.MaxRepeats {
-		return usage(fmt.Errorf("--repeats %d is not between 1 and %d", f.repeats, benchmarks.MaxRepeats))
 	}
 	if err := writable(f.out); err != nil {
 		return usage(fmt.Errorf("--out: %w", err))
@@ -152,7 +143,7 @@ func bench(ctx context.Context, binary string, f benchFlags, out io.Writer) erro
 		}
 	}
 	err := benchmarks.Run(ctx, benchmarks.Config{
-		Out: f.out, Logs: f.logs, Only: f.only, Merge: f.merge, Quick: f.quick, Repeats: f.repeats, Seed: f.seed, From: f.from,
+		Out: f.out, Logs: f.logs, Only: f.only, Merge: f.merge, Quick: f.quick, Seed: f.seed, From: f.from,
 		Command: f.again(binary), Revision: version(), Say: show.say,
 	})
 	written, _ := os.Stat(f.out) // nil if nothing was written

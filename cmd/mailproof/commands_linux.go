@@ -19,7 +19,6 @@ func addLinuxCommands(root *cobra.Command, binary string) {
 		cmd.PersistentPreRunE = fitToFolder
 		root.AddCommand(cmd)
 	}
-	acceptOldNames(root)
 }
 
 // seedFlag adds --seed. Its default is a new seed each time, so --help shows none.

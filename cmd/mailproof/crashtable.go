@@ -21,7 +21,7 @@ type crashTableFlags struct {
 	points, policies, acts []string
 	seed                   uint64
 	out, write             string
-	from, notes            []string
+	from                   []string
 	resume, noRun          bool
 	list, verbose          bool
 }
@@ -58,7 +58,6 @@ taken over. Writes the table as Markdown.
 	flags.BoolVar(&f.resume, "resume", false, "run only cells that did not pass in --from")
 	flags.BoolVar(&f.noRun, "no-run", false, "run nothing")
 	flags.BoolVar(&f.list, "list", false, "list the crash points and stop")
-	noteFlag(flags, &f.notes)
 	verboseFlag(cmd, &f.verbose)
 	return cmd
 }
@@ -122,10 +121,10 @@ func crashTable(ctx context.Context, binary string, f crashTableFlags, out io.Wr
 		}
 	}
 	if f.write == "" {
-		_, err := io.WriteString(out, withNotes(table.Markdown(), f.notes))
+		_, err := io.WriteString(out, table.Markdown())
 		return errors.Join(err, verdict)
 	}
-	if err := os.WriteFile(f.write, []byte(withNotes(table.Markdown(), f.notes)), 0o644); err != nil {
+	if err := os.WriteFile(f.write, []byte(table.Markdown()), 0o644); err != nil {
 		return fmt.Errorf("the crash table: %w", err)
 	}
 	fmt.Fprintf(out, "crash table: %s\n", f.write)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -34,9 +33,6 @@ const (
 	// The folders of the two shops.
 	buggyShop, fixedShop = "buggy", "fixed"
 )
-
-// formerShops are the names in earlier releases. Their folders and saved files keep working.
-var formerShops = map[string]string{"careless": buggyShop, "mended": fixedShop}
 
 // demoFile is the shop's mailproof.yaml.
 const demoFile = `# The %s shop of "mailproof demo".
@@ -73,13 +69,12 @@ interrupted, 4 harness error, 64 an invalid command line.`,
 			if d.orders < 0 {
 				return usage(fmt.Errorf("--mails %d is negative", d.orders))
 			}
+			if d.orders > application.MostOrders {
+				return usage(fmt.Errorf("--mails %d: a test has at most %d orders", d.orders, application.MostOrders))
+			}
 			d.again = binary + " demo"
 			if d.orders = cmp.Or(d.orders, demoOrders); d.orders != demoOrders {
 				d.again += fmt.Sprint(" --mails ", d.orders)
-			}
-			if d.orders > application.MostOrders { // the first release took any number
-				cmd.PrintErrf("--mails %d: a test has at most %d orders, and so has this one\n", d.orders, application.MostOrders)
-				d.orders = application.MostOrders
 			}
 			return d.run(cmd.Context(), cmd.OutOrStdout())
 		},
@@ -88,13 +83,13 @@ interrupted, 4 harness error, 64 an invalid command line.`,
 	seedFlag(cmd, &d.seed, "seed of the test; the two faults count emails, so each seed has the same result")
 	cmd.AddCommand(&cobra.Command{
 		Use: "shop buggy|fixed", Hidden: true,
-		ValidArgs: slices.AppendSeq([]string{buggyShop, fixedShop}, maps.Keys(formerShops)), Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
+		ValidArgs: []string{buggyShop, fixedShop}, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, port := os.Getenv("RUN_DIR"), os.Getenv("SMTP_PORT")
 			if dir == "" || port == "" {
 				return usage(errors.New("the shop runs only in a test, which sets $RUN_DIR and $SMTP_PORT"))
 			}
-			return shop.Work(cmd.Context(), dir, net.JoinHostPort("127.0.0.1", port), cmp.Or(formerShops[args[0]], args[0]) == fixedShop)
+			return shop.Work(cmd.Context(), dir, net.JoinHostPort("127.0.0.1", port), args[0] == fixedShop)
 		},
 	})
 	return cmd
@@ -134,11 +129,6 @@ func (d demo) run(ctx context.Context, out io.Writer) (err error) {
 	dir, err := keepDemo(work, d.seed)
 	if err != nil {
 		return err
-	}
-	for former, name := range formerShops {
-		if err := os.Symlink(name, filepath.Join(dir, former)); err != nil {
-			return err
-		}
 	}
 	return show.conclude(buggy, fixed, dir, d.binary)
 }

@@ -54,13 +54,7 @@ func TestTheDemoFindsBothBugsAndPassesTheFixedShop(t *testing.T) {
 		}
 		require.Equal(t, want, got, shop)
 	}
-	require.NotRegexp(t, "careless|mended", out.String())
-	for former, name := range map[string]string{"careless": "buggy", "mended": "fixed"} {
-		file, err := os.ReadFile(filepath.Join(dir, "runs", "demo", "latest", former, "mailproof.yaml"))
-		require.NoError(t, err)
-		require.Contains(t, string(file), "demo shop "+name)
-		require.ErrorContains(t, execute(t.Context(), rootCommand("mailproof"), []string{"demo", "shop", former}), "runs only in a test")
-	}
+	require.ErrorContains(t, execute(t.Context(), rootCommand("mailproof"), []string{"demo", "shop", "buggy"}), "runs only in a test")
 	require.Empty(t, entriesOf(t, tmp))
 }
 

@@ -305,7 +305,6 @@ func unknownNames(t *testing.T, cell string) (missing []string) {
 }
 
 var (
-	checkNames   = sync.OnceValue(scenarios.CheckNames)
 	allMutants   = sync.OnceValues(mutants.All)
 	allScenarios = sync.OnceValue(func() []scenarios.Scenario { return scenarios.All(scenarios.Draw{}) })
 )
@@ -316,7 +315,8 @@ func known(t *testing.T, name string) bool {
 	if m := makePattern.FindStringSubmatch(name); m != nil {
 		return strings.Contains(read(t, "Makefile"), "\n"+m[1]+":")
 	}
-	if slices.Contains(checkNames(), name) {
+	checks := read(t, "docs/reference/checks.md") // its rows are generated from the checks
+	if strings.Contains(checks, "\n| `"+name+"`") || strings.Contains(checks, "(id `"+name+"`)") {
 		return true
 	}
 	planted, err := allMutants()

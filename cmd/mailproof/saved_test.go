@@ -110,20 +110,18 @@ func TestSavedRunsKeepWhatOnlyTheFirstReleaseChecked(t *testing.T) {
 	require.Equal(t, []verify.Verdict{verify.Fail, verify.Fail}, []verify.Verdict{again.Verdict, again.Gate.Criteria[1].Verdict})
 }
 
-func TestSavedRunsOfAGateHaveTheFilesOfTheFirstRelease(t *testing.T) {
+func TestAGateOfTheFirstReleaseOpensAfterItWasWrittenAgain(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	sum, err := scenarios.EvaluateAgain(savedRun(t, "c153e2a-gate"))
 	require.NoError(t, err)
 	require.NoError(t, reports.Write(dir, sum))
-	gate, err := reports.ReadFirstGate(dir) // takes the variants from "cells"
+	gate, err := reports.ReadFirstGate(dir)
 	require.NoError(t, err)
 	require.Equal(t, sum.Gate.Verdict, gate.Verdict)
 	require.Len(t, gate.Criteria, len(sum.Gate.Criteria))
 	require.NotEmpty(t, gate.Criteria[0].Variants)
 	require.Equal(t, sum.Gate.Criteria[0].Variants, gate.Criteria[0].Variants)
-	require.FileExists(t, filepath.Join(dir, "gate.md"))
-	require.FileExists(t, filepath.Join(dir, "gate-junit.xml"))
 }
 
 func TestSavedRunsOfTestShowTheirResult(t *testing.T) {

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/baseline"
-	"mailproof/internal/apptest/facts"
 	"mailproof/reports"
 )
 
@@ -18,21 +16,6 @@ const defaultQuickTime = 2 * time.Minute
 
 // timed reports whether --quick limits the faults.
 func (f testFlags) timed() bool { return f.quick && !f.update }
-
-const partialBaseline = "--quick keeps to the faults that it had in earlier releases: " + baseline.Name + " may have been written with only those, " +
-	`so further faults could fail on old defects. Run "mailproof test --update-baseline" once to change that.`
-
-// mayBePartial reports whether the quick test of an earlier release may have written a baseline.
-func mayBePartial(file baseline.File) bool {
-	for _, entry := range file.Findings {
-		for _, fault := range entry.Faults {
-			if !apptest.WasQuick(fault) && fault != facts.NoFault && fault != facts.SingleOrder {
-				return false
-			}
-		}
-	}
-	return !file.Complete
-}
 
 // completeQuick names the faults that a quick test has left out. Its command gets the others, because
 // which ones fit differs from test to test.

@@ -36,7 +36,7 @@ func Commands() []*cobra.Command {
 	}
 	fake.AddCommand(smtpCommand(), resendCommand())
 	fake.AddCommand(providerCommands()...)
-	return []*cobra.Command{fake, inboxCommand(), compareCommand(), judgeCommand()}
+	return []*cobra.Command{fake, inboxCommand(), compareCommand()}
 }
 
 const bounceURLUsage = "URL to which bounces and complaints of SMTP are posted, as for ann+fault-lifecycle-bounce@example.com"

@@ -22,43 +22,29 @@ type compareFlags struct {
 
 func compareCommand() *cobra.Command {
 	var f compareFlags
-	c := f.command(0, func(w io.Writer, r compare.Report) error {
-		if f.json {
-			return r.WriteJSON(w)
-		}
-		return r.WriteAtMost(w, f.limit)
-	})
-	c.PreRunE = func(*cobra.Command, []string) error {
-		if f.limit < 0 {
-			return mistake("--limit", strconv.Itoa(f.limit), errors.New("want a number of emails, or 0 for all"))
-		}
-		return nil
-	}
-	c.Use = "compare"
-	c.Short = "Find lost, duplicate and unexpected emails of any application"
-	c.Long = `Compares a list of keys (or recipients), one a line, each of which should have
+	c := &cobra.Command{
+		Use:   "compare",
+		Short: "Find lost, duplicate and unexpected emails of any application",
+		Long: `Compares a list of keys (or recipients), one a line, each of which should have
 arrived once, with the ledger of a fake server (GET /ledger?format=jsonl, or its --ledger).
 Exit codes: 0 pass, 1 fail, 2 an attempt still runs, 3 nothing to compare,
-64 an invalid flag or file.`
-	return c
-}
-
-// command returns a command without a name, which prints its report with write.
-func (f *compareFlags) command(limit int, write func(io.Writer, compare.Report) error) *cobra.Command {
-	c := &cobra.Command{
+64 an invalid flag or file.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if f.limit < 0 {
+				return mistake("--limit", strconv.Itoa(f.limit), errors.New("want a number of emails, or 0 for all"))
+			}
 			report, err := f.compare(c.InOrStdin())
 			if err != nil {
 				return err
 			}
-			if err := write(c.OutOrStdout(), report); err != nil || report.OK() {
+			if err := f.write(c.OutOrStdout(), report); err != nil || report.OK() {
 				return err
 			}
 			if !report.Failed() {
 				return Verdict{2, visible.Text(report.Conclusion())}
 			}
-			return Verdict{1, c.Name() + ": not every email arrived exactly once"}
+			return Verdict{1, "compare: not every email arrived exactly once"}
 		},
 	}
 	fl := c.Flags()
@@ -66,10 +52,17 @@ func (f *compareFlags) command(limit int, write func(io.Writer, compare.Report) 
 	fl.StringVar(&f.ledger, "ledger", "", fmt.Sprintf("ledger as JSON lines, - for standard input, at most %d MiB", maxLedger>>20))
 	fl.StringVar(&f.by, "by", string(compare.Auto), "what the lines are: key, recipient or auto")
 	fl.BoolVar(&f.json, "json", false, "print the whole report as JSON")
-	fl.IntVar(&f.limit, "limit", limit, "list at most so many emails of each kind, 0 for all")
+	fl.IntVar(&f.limit, "limit", 0, "list at most so many emails of each kind, 0 for all")
 	_ = c.MarkFlagRequired("keys")
 	_ = c.MarkFlagRequired("ledger")
 	return c
+}
+
+func (f *compareFlags) write(w io.Writer, r compare.Report) error {
+	if f.json {
+		return r.WriteJSON(w)
+	}
+	return r.WriteAtMost(w, f.limit)
 }
 
 func (f *compareFlags) compare(stdin io.Reader) (compare.Report, error) {

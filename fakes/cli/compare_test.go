@@ -16,7 +16,7 @@ func TestAnAttemptThatStillRunsIsNoPass(t *testing.T) {
 		"a second copy":        storedRow + `{"id":2,"seq":0,"from":2,"key":"k1","recipient":"a@x","stage":"dot","stored":false}`,
 		"not named yet":        storedRow + `{"id":2,"seq":0,"from":2,"stage":"mail","stored":false}`,
 	} {
-		for _, command := range []string{"compare", "judge", "compare --json", "judge --json"} {
+		for _, command := range []string{"compare", "compare --json"} {
 			var out strings.Builder
 			err := execute(t.Context(), &out, append(strings.Fields(command), "--keys", save(t, "k1\n"), "--ledger", save(t, rows))...)
 			var v Verdict
@@ -35,9 +35,9 @@ func TestALostEmailFailsAlsoWhileAnAttemptRuns(t *testing.T) {
 	require.Equal(t, Verdict{1, "compare: not every email arrived exactly once"}, err)
 }
 
-func TestJudgeReadsItsListAndLimitAsTheFirstReleaseDid(t *testing.T) {
+func TestCompareSkipsCommentsAndRefusesMistakes(t *testing.T) {
 	keys, rows := save(t, "#k0\nk1\n"), save(t, storedRow)
-	require.NoError(t, execute(t.Context(), io.Discard, "judge", "--keys", keys, "--ledger", rows, "--limit", "-1"))
-	requireMistake(t, "line 1 and on line 2", "judge", "--keys", save(t, "k1\nk1\n"), "--ledger", rows)
+	require.NoError(t, execute(t.Context(), io.Discard, "compare", "--keys", keys, "--ledger", rows))
+	requireMistake(t, "line 1 and on line 2", "compare", "--keys", save(t, "k1\nk1\n"), "--ledger", rows)
 	requireMistake(t, "--limit -1", "compare", "--keys", keys, "--ledger", rows, "--limit", "-1")
 }

@@ -56,8 +56,8 @@ func TestAHugeFileIsRefusedUnread(t *testing.T) {
 	requireMistake(t, "not JSON", "compare", "--keys", keys, "--ledger", "/dev/zero")
 }
 
-// Each ledger was written by the SMTP fake of its release, and each judge-* file by that release's
-// command. The first reply to k1 was lost, and k3 was refused.
+// Each ledger was written by the SMTP fake of its release.
+// The first reply to k1 was lost, and k3 was refused.
 func TestLedgersOfEveryReleaseGiveTheSameReport(t *testing.T) {
 	run := func(rows string, args ...string) string {
 		var out strings.Builder
@@ -65,32 +65,14 @@ func TestLedgersOfEveryReleaseGiveTheSameReport(t *testing.T) {
 		require.Equal(t, Verdict{1, args[0] + ": not every email arrived exactly once"}, err)
 		return out.String()
 	}
-	judged, err := os.ReadFile("testdata/judge-c153e2a.json")
-	require.NoError(t, err)
 	for _, rows := range []string{"testdata/ledger-c153e2a.jsonl", "testdata/ledger-3ee7648.jsonl"} {
-		require.JSONEq(t, withoutWhy(t, string(judged)), withoutWhy(t, run(rows, "judge", "--json")))
-		require.Contains(t, run(rows, "judge"), "1 once, 2 lost, 1 doubled, 0 unexpected\n4 tries, 1 of them")
+		require.Contains(t, run(rows, "compare"), "1 once, 2 lost, 1 duplicated (0 avoidable), 0 unexpected\n")
 		require.Contains(t, run(rows, "compare", "--limit", "1"), "and 1 more lost")
 		var report struct{ Lost, Duplicated []struct{ Replies []string } }
 		require.NoError(t, json.Unmarshal([]byte(run(rows, "compare", "--json", "--by", "key")), &report))
 		require.Len(t, report.Lost, 2)
 		require.Equal(t, []string{"nothing", "250"}, report.Duplicated[0].Replies)
 	}
-}
-
-// withoutWhy removes the sentences for people from a report.
-func withoutWhy(t *testing.T, text string) string {
-	var report map[string]any
-	require.NoError(t, json.Unmarshal([]byte(text), &report))
-	for _, v := range report {
-		mails, _ := v.([]any)
-		for _, m := range mails {
-			delete(m.(map[string]any), "why")
-		}
-	}
-	b, err := json.Marshal(report)
-	require.NoError(t, err)
-	return string(b)
 }
 
 func TestTheLedgerFileGetsEveryRowOnce(t *testing.T) {

@@ -74,14 +74,9 @@ type Report struct {
 // empty ledger proves nothing.
 var ErrNothing = errors.New("nothing to compare")
 
-// Ledger compares what should have arrived once with what the ledger recorded.
-// The expected lines are keys if the ledger knows any of them as one, else recipients.
-func Ledger(expected []string, rows []ledger.Attempt) (Report, error) {
-	return LedgerBy(expected, rows, Auto)
-}
-
-// LedgerBy is [Ledger] for a caller who knows what the lines are. An email without a key may be
-// listed by its Message-ID. A line that is a mistake gives a *[ListError].
+// LedgerBy compares what should have arrived once with what the ledger recorded. With [Auto], the
+// expected lines are keys if the ledger knows any of them as one, else recipients. An email without a
+// key may be listed by its Message-ID. A line that is a mistake gives a *[ListError].
 func LedgerBy(expected []string, rows []ledger.Attempt, by By) (Report, error) {
 	switch err := by.Check(); {
 	case err != nil:
@@ -257,11 +252,8 @@ func (r Report) Conclusion() string {
 		a.ID, cmp.Or(a.Recipient, "?"), a.Stage, more)
 }
 
-// Write prints the report for people: counts first, then each email that is
-// wrong.
-func (r Report) Write(w io.Writer) error { return r.WriteAtMost(w, 0) }
-
-// WriteAtMost is [Report.Write] with at most limit emails of each kind; 0 means all.
+// WriteAtMost prints the report for people: counts first, then the emails that are wrong. It lists at
+// most limit of each kind, or all for 0.
 func (r Report) WriteAtMost(w io.Writer, limit int) error {
 	p := &printer{w: w, limit: limit}
 	p.f("%d expected by %s: %d once, %d lost, %d duplicated (%d avoidable), %d unexpected\n",

@@ -38,7 +38,7 @@ func TestEachKindOfEnd(t *testing.T) {
 		row(13, "dedup", silent), row(14, "dedup", func(a *ledger.Attempt) { accepted(a); a.Stored, a.Deduplicated = false, true }),
 	}
 	keys := []string{"once", "retried", "duplicated", "needless", "given-up", "discarded", "kept", "dedup", "never"}
-	r, err := Ledger(keys, rows)
+	r, err := LedgerBy(keys, rows, Auto)
 	require.NoError(t, err)
 	require.Equal(t, Key, r.By)
 	require.Equal(t, 3, r.Once)
@@ -59,7 +59,7 @@ func TestEachKindOfEnd(t *testing.T) {
 	require.False(t, r.OK())
 
 	var out strings.Builder
-	require.NoError(t, r.Write(&out))
+	require.NoError(t, r.WriteAtMost(&out, 0))
 	require.Contains(t, out.String(), "9 expected by key: 3 once, 3 lost, 3 duplicated (1 avoidable), 1 unexpected")
 	require.Contains(t, out.String(), `attempt 5 by w to duplicated@x: stored, reply "250 ok"`)
 	require.Contains(t, out.String(), "[stored:drop]")
@@ -69,17 +69,17 @@ func TestEachKindOfEnd(t *testing.T) {
 // was killed while the server held its session. Its second attempt was not avoidable.
 func TestASenderThatWasGoneReadNothing(t *testing.T) {
 	gone := func(a *ledger.Attempt) { accepted(a); a.PeerGone, a.Fault = true, "stored:hold" }
-	r, err := Ledger([]string{"k"}, []ledger.Attempt{row(1, "k", gone), row(2, "k", accepted)})
+	r, err := LedgerBy([]string{"k"}, []ledger.Attempt{row(1, "k", gone), row(2, "k", accepted)}, Auto)
 	require.NoError(t, err)
 	require.Equal(t, []string{"nothing", "250"}, r.Duplicated[0].Replies)
 	require.Equal(t, "sent again after the sender of a stored email was gone before its answer (avoidable, if nobody killed it)", r.Duplicated[0].Why)
 	var out strings.Builder
-	require.NoError(t, r.Write(&out))
+	require.NoError(t, r.WriteAtMost(&out, 0))
 	require.Contains(t, out.String(), `attempt 1 by w to k@x: stored, gone when "250 ok" was written [stored:hold]`)
 }
 
 func TestByRecipient(t *testing.T) {
-	r, err := Ledger([]string{"a@x", "b@x"}, []ledger.Attempt{row(1, "a", accepted), row(2, "b", silent), row(3, "b", accepted)})
+	r, err := LedgerBy([]string{"a@x", "b@x"}, []ledger.Attempt{row(1, "a", accepted), row(2, "b", silent), row(3, "b", accepted)}, Auto)
 	require.NoError(t, err)
 	require.Equal(t, Recipient, r.By)
 	require.Equal(t, 1, r.Once)
@@ -87,25 +87,25 @@ func TestByRecipient(t *testing.T) {
 }
 
 func TestAPassIsSaidSo(t *testing.T) {
-	r, err := Ledger([]string{"k"}, []ledger.Attempt{row(1, "k", accepted)})
+	r, err := LedgerBy([]string{"k"}, []ledger.Attempt{row(1, "k", accepted)}, Auto)
 	require.NoError(t, err)
 	require.True(t, r.OK())
 	var out strings.Builder
-	require.NoError(t, r.Write(&out))
+	require.NoError(t, r.WriteAtMost(&out, 0))
 	require.Contains(t, out.String(), "pass")
 }
 
 func TestNothingProvesNothing(t *testing.T) {
-	_, err := Ledger(nil, []ledger.Attempt{row(1, "k", accepted)})
+	_, err := LedgerBy(nil, []ledger.Attempt{row(1, "k", accepted)}, Auto)
 	require.ErrorIs(t, err, ErrNothing)
-	_, err = Ledger([]string{"k"}, nil)
+	_, err = LedgerBy([]string{"k"}, nil, Auto)
 	require.ErrorIs(t, err, ErrNothing)
 }
 
-func TestReadKeys(t *testing.T) {
-	keys, err := ReadKeys(strings.NewReader("# mine\n a \n\nb\n"))
+func TestReadList(t *testing.T) {
+	list, err := ReadList(strings.NewReader("# mine\n a \n\nb\n"))
 	require.NoError(t, err)
-	require.Equal(t, []string{"a", "b"}, keys)
-	_, err = ReadKeys(strings.NewReader("a\nb\na\n"))
+	require.Equal(t, []string{"a", "b"}, list.Names)
+	_, err = ReadList(strings.NewReader("a\nb\na\n"))
 	require.ErrorContains(t, err, "line 3")
 }

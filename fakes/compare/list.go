@@ -28,17 +28,8 @@ type List struct {
 	Line map[string]int
 }
 
-// ReadKeys reads one key a line; empty lines and lines that begin with # are
-// left out. A key that is listed twice is an error: it should arrive once.
-func ReadKeys(r io.Reader) ([]string, error) {
-	list, err := ReadList(r)
-	if err != nil {
-		return nil, fmt.Errorf("keys: %w", err)
-	}
-	return list.Names, nil
-}
-
-// ReadList is [ReadKeys] with the line of each key. Both read UTF-8 and UTF-16 with any line ends.
+// ReadList reads one key a line, in UTF-8 or UTF-16 and with any line ends. Empty lines and lines that
+// begin with # are left out. A key that is listed twice is an error: it should arrive once.
 func ReadList(r io.Reader) (List, error) {
 	list := List{Line: map[string]int{}}
 	lines := bufio.NewScanner(textfile.UTF8(r))

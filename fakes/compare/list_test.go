@@ -12,11 +12,11 @@ import (
 )
 
 func compareText(list string, rows ...ledger.Attempt) (Report, error) {
-	names, err := ReadKeys(iotest.OneByteReader(strings.NewReader(list)))
+	read, err := ReadList(iotest.OneByteReader(strings.NewReader(list)))
 	if err != nil {
 		return Report{}, err
 	}
-	return Ledger(names, rows)
+	return LedgerBy(read.Names, rows, Auto)
 }
 
 func keyless(id int64, to, messageID string) ledger.Attempt {

@@ -119,12 +119,6 @@ func (h *handler) attachment(w http.ResponseWriter, r *http.Request) {
 // extensions are for the parts that often come without a name.
 var extensions = map[string]string{"text/calendar": ".ics", "message/rfc822": ".eml", "message/global": ".eml"}
 
-// Texts returns the plain text and the HTML of an email, decoded.
-func Texts(raw []byte) (text, html string) {
-	m := decode.Email(raw)
-	return m.Text, m.HTML
-}
-
 // mainHeaders are shown first, in this order.
 var mainHeaders = []string{
 	"From", "To", "Cc", "Bcc", "Reply-To", "Subject", "Date", "Message-Id", "X-Dedupe-Key", "X-Mailproof-Channel", "X-Mailproof-Template",

@@ -15,7 +15,7 @@ func TestEveryGetRouteRefusesAQueryThatItDoesNotUnderstand(t *testing.T) {
 			paths = append(paths, strings.NewReplacer("{id}", "1", "{n}", "0").Replace(path))
 		}
 	}
-	for query, cause := range map[string]string{"key=50%off": "%of", "key=a;b": "semicolon", "onyl=doubled": "onyl"} {
+	for query, cause := range map[string]string{"key=50%off": "%of", "key=a;b": "semicolon", "onyl=duplicated": "onyl"} {
 		for _, path := range paths {
 			require.Contains(t, f.do("GET", path+"?"+query, "", 400), cause, path)
 		}
@@ -26,7 +26,6 @@ func TestAQueryThatContradictsItselfIsRefused(t *testing.T) {
 	f := start(t)
 	for path, cause := range map[string]string{
 		"/ledger?key=a&key=b": "twice", "/verdict?only=once&only=absent": "twice", "/decisions?since=1&since=2": "twice",
-		"/ledger?doubled=true&duplicated=false": "contradict", "/log?struck=0&injected=1": "contradict",
 	} {
 		require.Contains(t, f.do("GET", path, "", 400), cause, path)
 	}
@@ -35,14 +34,14 @@ func TestAQueryThatContradictsItselfIsRefused(t *testing.T) {
 func TestHarmlessParametersAreAccepted(t *testing.T) {
 	f := start(t)
 	for _, path := range []string{
-		"/ledger?_=1&_=2", "/log?_t=1&running=true", "/holds?_=1", "/ledger?key=a&key=a", "/ledger?doubled=1&duplicated=true",
+		"/ledger?_=1&_=2", "/log?_t=1&running=true", "/holds?_=1", "/ledger?key=a&key=a",
 		"/?live=0&row=3", "/?start=50", "/verdict?key=50%25off&only=once", "/quiet?for=1ms&within=1h",
 	} {
 		f.do("GET", path, "", 200)
 	}
 }
 
-func TestALimitOfZeroMeansWhatItDidInTheReleases(t *testing.T) {
+func TestALimitOfZeroMeansOneRowInJSONAndAllInLines(t *testing.T) {
 	f := start(t)
 	f.row("a", true)
 	f.row("b", true)

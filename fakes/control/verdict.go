@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -16,7 +15,7 @@ var listedVerdicts = []string{"once", "duplicated", "absent", "running"}
 func (h *handler) verdict(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	only := q.Get("only")
-	if only != "" && !slices.Contains(listedVerdicts, todaysWord(only)) {
+	if only != "" && !slices.Contains(listedVerdicts, only) {
 		fail(w, http.StatusBadRequest, fmt.Errorf("only=%q is not one of %s", only, strings.Join(listedVerdicts, ", ")))
 		return
 	}
@@ -29,10 +28,9 @@ func (h *handler) verdict(w http.ResponseWriter, r *http.Request) {
 	kept := []ledger.Verdict{}
 	for _, v := range all {
 		counts[v.Verdict]++
-		if only == "" || todaysWord(only) == v.Verdict {
-			v.Verdict = cmp.Or(only, v.Verdict) // the caller gets the word that it knows
+		if only == "" || only == v.Verdict {
 			kept = append(kept, v)
 		}
 	}
-	write(w, map[string]any{"keys": len(all), "counts": withEarlierWord(counts), "verdicts": kept})
+	write(w, map[string]any{"keys": len(all), "counts": counts, "verdicts": kept})
 }

@@ -27,11 +27,6 @@ type Filter struct {
 	Q          string // found anywhere in the row's texts, without regard to case
 	Finding    string // one of the row's findings
 
-	// Deprecated: Use Injected.
-	Struck *bool
-	// Deprecated: Use Duplicated.
-	Doubled *bool
-
 	withSpaces string // Recipient as the query string had it, if that differs
 }
 
@@ -45,7 +40,6 @@ func (f *Filter) fields() (texts map[string]*string, bools map[string]**bool) {
 		"client": &f.Client, "stage": &f.Stage, "q": &f.Q, "finding": &f.Finding,
 	}
 	bools = map[string]**bool{"stored": &f.Stored, "breach": &f.Breach, "injected": &f.Injected, "duplicated": &f.Duplicated}
-	f.addEarlierNames(bools)
 	return texts, bools
 }
 
@@ -85,7 +79,7 @@ func ParseFilter(q url.Values, also ...string) (Filter, error) {
 		f.withSpaces = f.Recipient
 		f.Recipient = strings.ReplaceAll(f.Recipient, " ", "+") // a query string turns the + of ann+shop@x into a space
 	}
-	return f, cmp.Or(oneOf("stage", f.Stage, stages), oneOf("finding", f.Finding, findings), f.checkEarlierNames())
+	return f, cmp.Or(oneOf("stage", f.Stage, stages), oneOf("finding", f.Finding, findings))
 }
 
 func oneOf(name, value string, known []string) error {
@@ -107,8 +101,7 @@ func (f Filter) Match(a Attempt) bool {
 		f.Breach != nil && *f.Breach != a.Breach,
 		f.Injected != nil && *f.Injected != (a.Fault != ""),
 		f.Duplicated != nil && *f.Duplicated != (a.Copy > 1),
-		f.Finding != "" && !slices.Contains(a.Findings, f.Finding),
-		!f.matchEarlierNames(a):
+		f.Finding != "" && !slices.Contains(a.Findings, f.Finding):
 		return false
 	}
 	text := strings.ToLower(f.Q)

@@ -150,11 +150,6 @@ type Totals struct {
 	Findings     int64 `json:"findings"` // rows with any
 	Sessions     int64 `json:"sessions"`
 	Dropped      int64 `json:"dropped,omitempty"` // rows, by the Retention
-
-	// Deprecated: Use Duplicated.
-	Doubled int64 `json:"doubled"`
-	// Deprecated: Use Injected.
-	Struck int64 `json:"struck"`
 }
 
 func New() *Ledger {
@@ -324,7 +319,7 @@ func (l *Ledger) Totals() Totals {
 	defer l.mu.Unlock()
 	t := l.totals
 	t.Open, t.Sessions = int64(len(l.running)), l.sessions.n
-	return t.withEarlierNames()
+	return t
 }
 
 // Identity is the key by which duplicates are counted: the dedupe key, else the recipient with the

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/fakes/control"
+	"mailproof/fakes/decode"
 )
 
 const secret = "s3cr3t-key"
@@ -109,8 +109,8 @@ func received(t *testing.T, s *Server) []string {
 	for _, a := range s.Ledger() {
 		if raw, ok := s.Mail(a.ID); a.Stored {
 			require.True(t, ok)
-			text, html := control.Texts(raw)
-			all = append(all, a.Recipient+"|"+a.Subject+"|"+strings.TrimSpace(text+html))
+			email := decode.Email(raw)
+			all = append(all, a.Recipient+"|"+a.Subject+"|"+strings.TrimSpace(email.Text+email.HTML))
 		}
 	}
 	return all

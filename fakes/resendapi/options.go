@@ -89,9 +89,6 @@ type Options struct {
 
 	// Shared is for "mailproof inbox". Leave it zero.
 	Shared shared.Handle
-
-	// Deprecated: It has no effect, because all rows of the ledger stay in memory.
-	KeepRows int
 }
 
 // maxBody is the default of Options.MaxBody.

@@ -198,11 +198,6 @@ type State struct {
 	Exhausted bool `json:"healed"`
 	// Warning says so if some of the inbox's transports cannot carry the rule out.
 	Warning string `json:"warning,omitempty"`
-
-	// Deprecated: Use Injected.
-	Struck int `json:"struck"`
-	// Deprecated: Use Exhausted.
-	Healed bool `json:"-"`
 }
 
 // Rules lists the rules in their order.
@@ -211,7 +206,7 @@ func (e *Engine) Rules() []State {
 	defer e.mu.Unlock()
 	out := make([]State, 0, len(e.rules))
 	for _, r := range e.rules {
-		out = append(out, State{Rule: r.Rule, Injected: r.injected, Exhausted: r.exhausted(), Warning: e.warning(r)}.withEarlierNames())
+		out = append(out, State{Rule: r.Rule, Injected: r.injected, Exhausted: r.exhausted(), Warning: e.warning(r)})
 	}
 	return out
 }

@@ -1,7 +1,6 @@
 package script
 
 import (
-	"encoding/json"
 	"strconv"
 	"testing"
 	"time"
@@ -63,12 +62,4 @@ func TestTheLatestDecisionsAreKeptInjectedOrNot(t *testing.T) {
 	}
 	e.Forget()
 	require.Empty(t, e.Decisions(0))
-}
-
-func TestTheStateOfARuleHasTheNamesOfEveryRelease(t *testing.T) {
-	for _, text := range []string{`{"struck":2,"healed":true}`, `{"injected":2,"healed":true}`} {
-		var s State
-		require.NoError(t, json.Unmarshal([]byte(text), &s))
-		require.Equal(t, State{Injected: 2, Exhausted: true, Struck: 2, Healed: true}, s)
-	}
 }

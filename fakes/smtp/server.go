@@ -192,9 +192,6 @@ type Options struct {
 
 	// Shared is for "mailproof inbox". Leave it zero.
 	Shared shared.Handle
-
-	// Deprecated: It has no effect, because all rows of the ledger stay in memory.
-	KeepRows int
 }
 
 func (o *Options) defaults() error {

@@ -26,8 +26,3 @@ const (
 	noteBeforeNext    = "If an email cannot be noted as sent, try the note again, not the email."
 	finishFirst       = "After SIGTERM, take no new emails, and finish those in progress. Most job queues have a setting for this (graceful or warm shutdown)."
 )
-
-// SurviveKill is advice for an email that a kill has lost.
-//
-// Deprecated: use [KeepUntilAccepted], which guesses no cause.
-const SurviveKill = "The email may have existed only in the memory of the process, or its job was taken off the queue too early. Acknowledge a job after the email was sent, not before."

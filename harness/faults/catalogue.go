@@ -30,8 +30,8 @@ const (
 	needsOutage  = NeedsServers | NeedsDuration
 )
 
-// Released names keep their meaning. That is why four names have one entry for the notification
-// system and another for applications.
+// Saved schedules and baselines hold these names, so they keep their meaning. That is why four names
+// have one entry for the notification system and another for applications.
 var catalogue = []Kind{
 	// Applications, in the order in which they are reported.
 	{

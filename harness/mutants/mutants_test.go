@@ -1,7 +1,8 @@
 package mutants_test
 
 import (
-	"slices"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,17 +27,18 @@ func TestEveryMutantNamesAVariantAndAnInvariant(t *testing.T) {
 	t.Parallel()
 	all, err := mutants.All()
 	require.NoError(t, err)
-	known := scenarios.CheckNames()
+	checks, err := os.ReadFile("../../docs/reference/checks.md") // generated from the checks
+	require.NoError(t, err)
 	for _, m := range all {
 		chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{}), []string{m.Scenario})
 		require.NoError(t, err, m.Name)
 		require.Len(t, chosen, 1, m.Name)
 		require.Len(t, chosen[0].Variants, 1, "%s names a variant and not only a scenario", m.Name)
-		require.True(t, slices.Contains(known, m.Invariant), "%s: no invariant is called %s", m.Name, m.Invariant)
+		require.True(t, strings.Contains(string(checks), "`"+m.Invariant+"`"), "%s: no invariant is called %s", m.Name, m.Invariant)
 		if m.Criterion != "" {
-			decide, ok := scenarios.Alias(m.Criterion)
-			require.True(t, ok, "%s: no criterion is called %s", m.Name, m.Criterion)
-			require.Equal(t, chosen[0].Name, decide, "%s: %s is not decided by its scenario", m.Name, m.Criterion)
+			criteria, err := scenarios.ChooseCriteria(scenarios.Criteria(), []string{m.Criterion})
+			require.NoError(t, err, m.Name)
+			require.Equal(t, chosen[0].Name, criteria[0].Scenario, "%s: %s is not decided by its scenario", m.Name, m.Criterion)
 		}
 	}
 }

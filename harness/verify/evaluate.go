@@ -36,12 +36,8 @@ const (
 	MaxTimelines = 10
 )
 
-// Evaluate evaluates a history by the invariants that its meta names, all when it
-// names none.
-func Evaluate(h *evidence.History) Result { return NewEvidence(h, ColumnsOf(h)).Evaluate() }
-
-// Evaluate evaluates arranged evidence as [Evaluate] does. more are checkers that the meta can
-// name beside those of this package.
+// Evaluate evaluates the evidence by the invariants that its meta names, all when it names none.
+// more are checkers that the meta can name beside those of this package.
 func (e *Evidence) Evaluate(more ...Checker) Result {
 	h := e.History
 	res := Result{Verdict: Pass}

@@ -201,7 +201,7 @@ func TestASavedHistoryIsEvaluatedTheSame(t *testing.T) {
 		require.NoError(rt, err)
 		want, err := json.Marshal(w.evaluate())
 		require.NoError(rt, err)
-		got, err := json.Marshal(verify.Evaluate(saved))
+		got, err := json.Marshal(evaluateHistory(saved))
 		require.NoError(rt, err)
 		require.JSONEq(rt, string(want), string(got))
 	})
@@ -238,7 +238,7 @@ func TestAnyHistoryIsEvaluated(t *testing.T) {
 		}
 		h, err := evidence.Read(&file)
 		require.NoError(t, err)
-		res := verify.Evaluate(h)
+		res := evaluateHistory(h)
 		if len(h.Problems) > 0 {
 			require.NotEqual(t, verify.Pass, res.Verdict)
 		}

@@ -473,7 +473,11 @@ func (w *world) all() []evidence.Record {
 
 func (w *world) history() *evidence.History { return evidence.FromRecords(w.all()) }
 
-func (w *world) evaluate() verify.Result { return verify.Evaluate(w.history()) }
+func (w *world) evaluate() verify.Result { return evaluateHistory(w.history()) }
+
+func evaluateHistory(h *evidence.History) verify.Result {
+	return verify.NewEvidence(h, verify.ColumnsOf(h)).Evaluate()
+}
 
 // campaign hands over a campaign of one email for each name.
 func (w *world) campaign(id string, outcome evidence.OpOutcome, names ...string) []*mail {

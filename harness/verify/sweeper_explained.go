@@ -63,19 +63,6 @@ func (e *Evidence) explainRecovery(m *Mail, i int) (since int64, explained bool)
 	return n.from, !isFirst || e.explains(n)
 }
 
-// anyFaultExplains is the rule for the runs of earlier releases: see [evidence.ParamSweepGrace].
-func (e *Evidence) anyFaultExplains(m *Mail, i int) (since int64, explained bool) {
-	for _, tr := range m.Transitions[:i] {
-		// An earlier recovery may have lost its message too. And the sweeper counts from the time at which the
-		// email became due, also if a fault has delayed its wake-up message until just now.
-		if !e.recovers(&tr) && (tr.From != stPending || tr.To != stPending) {
-			since = tr.At
-		}
-	}
-	at := m.Transitions[i].At
-	return since, e.messageLost(m, since-sameInstant, at) != "" || e.afterOutage(m, max(since, at-pausedAfterOutage), at)
-}
-
 // messageLost names a fault in [from, to] that can lose an email's message or worker. It may
 // affect a sending process, the database or the broker.
 func (e *Evidence) messageLost(m *Mail, from, to int64) string {

@@ -1,3 +1,4 @@
+// Package apptest tests "mailproof test" on sample applications.
 package apptest
 
 import (
@@ -17,8 +18,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
+	"mailproof/internal/apptest"
 	"mailproof/internal/apptest/facts"
 	"mailproof/internal/apptest/fixture"
+	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
@@ -292,7 +295,7 @@ func TestCases(t *testing.T) {
 				if *update && c.prefix == "" {
 					saveCase(t, path, s)
 				}
-				result := Conclude(s.Learned, s.Records)
+				result := judge.Conclude(s.Learned, s.Records)
 				require.Len(t, result.Faults, len(want), "%+v", result)
 				for _, f := range result.Faults {
 					require.Regexp(t, "^"+want[f.Name]+"$", fixture.Counts(f), "%s: %s", f.Name, f.Said())
@@ -328,14 +331,14 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 	said, _ := cmd.CombinedOutput() // the exit code is compared below
 	t.Logf("%s", said)
 	dir := filepath.Join(out, "latest")
-	result, err := Check(dir)
+	result, err := apptest.Check(dir)
 	require.NoError(t, err)
 	require.Equal(t, result.Verdict.ExitCode(), cmd.ProcessState.ExitCode())
-	s.Learned, err = ReadLearned(dir)
+	s.Learned, err = record.ReadLearned(dir)
 	require.NoError(t, err)
 	for _, f := range result.Faults {
 		if f.Name != facts.NoFault && f.Name != facts.SingleOrder {
-			r, err := ReadRecord(dir, f.Name)
+			r, err := record.ReadRecord(dir, f.Name)
 			require.NoError(t, err)
 			s.Records = append(s.Records, r)
 		}
@@ -373,13 +376,13 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 
 func TestDamagedRecordsAreRefused(t *testing.T) {
 	dir := t.TempDir()
-	_, err := Check(dir)
+	_, err := apptest.Check(dir)
 	require.ErrorIs(t, err, os.ErrNotExist)
 	for text, want := range map[string]string{
 		`{"format": 1, "runs": [{`: "unexpected EOF", `{"format": 2}`: "has format 2", `{"format": 1}`: "no fault-free run",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, record.LearnedFile), []byte(text), 0o600))
-		_, err = Check(dir)
+		_, err = apptest.Check(dir)
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -399,7 +402,7 @@ func containerCase(t *testing.T, name string, fixed bool, only ...string) report
 		saveCase(t, path, s)
 	}
 	require.Equal(t, []string{"db", "queue"}, s.Learned.Servers)
-	return Conclude(s.Learned, s.Records)
+	return judge.Conclude(s.Learned, s.Records)
 }
 
 func TestTheGapBetweenTwoContainersIsFound(t *testing.T) {

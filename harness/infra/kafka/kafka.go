@@ -60,12 +60,8 @@ type Listeners struct {
 	Advertised string
 }
 
-// Properties is the configuration of a broker that is its own controller and
-// keeps its data in the directory data. Every internal topic has one replica
-// since there is one broker.
-func Properties(l Listeners, data string) []string { return PropertiesFor(infra.Spec{}, l, data) }
-
-// PropertiesFor is [Properties] with the join delay of spec.
+// PropertiesFor is the configuration of a broker that is its own controller and keeps its data in the
+// directory data, with the join delay of spec. Every internal topic has one replica since there is one broker.
 func PropertiesFor(spec infra.Spec, l Listeners, data string) []string {
 	properties := []string{
 		"node.id=1",

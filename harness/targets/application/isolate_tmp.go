@@ -16,7 +16,7 @@ import (
 )
 
 // TemporaryFolders are the places for lock files, sockets and scratch databases of which
-// [OwnTemporaryFolders] can make a copy. One with a mount below it is left out: the copy would hide that.
+// [OwnTemporaryFoldersWith] can make a copy. One with a mount below it is left out: the copy would hide that.
 func TemporaryFolders() []string {
 	mounts, err := procfs.GetMounts()
 	if err != nil {
@@ -48,12 +48,9 @@ func realPath(path string) (string, error) {
 	return filepath.EvalSymlinks(path)
 }
 
-// OwnTemporaryFolders gives this isolated process and its children a copy of the
+// OwnTemporaryFoldersWith gives this isolated process and its children a copy of the
 // [TemporaryFolders], so that runs side by side do not meet there. The copy is in memory and ends
-// with them. The folders in real stay the real ones.
-func OwnTemporaryFolders(real ...string) error { return OwnTemporaryFoldersWith("", real...) }
-
-// OwnTemporaryFoldersWith is [OwnTemporaryFolders] with a folder on disk, which stays real too. It
+// with them. The folders in real stay the real ones. So does disk, a folder that
 // takes the changes where memory cannot, and the caller removes it.
 func OwnTemporaryFoldersWith(disk string, real ...string) error {
 	if disk != "" {

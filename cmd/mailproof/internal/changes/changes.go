@@ -47,8 +47,11 @@ func (c Change) String() string {
 	return fmt.Sprintf("%s dropped in %s, %s:%d", c.Kind, c.Func, c.File.Path, c.Line)
 }
 
-// notDrawn are files about settings, metrics and migrations, and those that keep old names.
-var notDrawn = []string{"config.go", "metrics.go", "migrate.go", "compat.go"}
+// notDrawn reports the files about settings, metrics and migrations, and those that open what earlier releases stored.
+func notDrawn(name string) bool {
+	opensStoredData := strings.HasPrefix(name, "stored_") || strings.HasPrefix(name, "saved_")
+	return opensStoredData || slices.Contains([]string{"config.go", "metrics.go", "migrate.go"}, name)
+}
 
 // Draw returns n changes that compile, of each kind in turn. Within a kind, each place is equally likely. The
 // changes depend on the seed and the source alone, and a larger n begins with the same ones.
@@ -77,7 +80,7 @@ func Draw(ctx context.Context, source ran.Source, seed uint64, n int) (drawn []C
 func shuffled(source ran.Source, seed uint64) (map[Kind][]Change, error) {
 	all := map[Kind][]Change{}
 	for _, file := range source.Files {
-		if !file.OnPath() || slices.Contains(notDrawn, path.Base(file.Path)) {
+		if !file.OnPath() || notDrawn(path.Base(file.Path)) {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(source.Root, file.Path))

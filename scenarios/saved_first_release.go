@@ -1,13 +1,6 @@
 package scenarios
 
 import (
-	"bytes"
-	"compress/gzip"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -77,40 +70,7 @@ func quoteOwnChecks(now *reports.Scenario, then reports.Scenario) {
 	now.Measured = then.Measured
 }
 
-// CrashPointToday returns a text with today's names for the crash points of the first release.
-func CrashPointToday(text string) string {
+// crashPointToday returns a text with today's names for the crash points of the first release.
+func crashPointToday(text string) string {
 	return strings.ReplaceAll(text, ".after-ring", ".after-publish")
-}
-
-// saveSamples writes samples.ndjson.gz: one line with the times of each acknowledged email.
-//
-// Deprecated: history.jsonl has the same times.
-func saveSamples(dir string, e *verify.Evidence) error {
-	type line struct {
-		Kind     string `json:"kind"`
-		Key      string `json:"key"`
-		Intended int64  `json:"intended"`
-		Accepted int64  `json:"accepted,omitempty"`
-		Sent     int64  `json:"sent,omitempty"`
-	}
-	samples := samplesOf(e)
-	if len(samples) == 0 {
-		return nil
-	}
-	var file bytes.Buffer
-	packed, err := gzip.NewWriterLevel(&file, gzip.BestSpeed)
-	if err != nil {
-		return err
-	}
-	lines := json.NewEncoder(packed)
-	for _, s := range samples {
-		err = errors.Join(err, lines.Encode(line{s.Kind, s.Key, s.Intended, s.Accepted, s.Sent}))
-	}
-	if err = errors.Join(err, packed.Close()); err == nil {
-		err = os.WriteFile(filepath.Join(dir, "samples.ndjson.gz"), file.Bytes(), 0o644)
-	}
-	if err != nil {
-		return fmt.Errorf("the samples of latency: %w", err)
-	}
-	return nil
 }
