@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"mailproof/fakes/resendapi"
@@ -21,12 +22,22 @@ const (
 	endsDead     = "dead"
 )
 
-// upgrade starts the services of an earlier release, two processes of each. When they have emails
-// in every state, today's programs migrate the tables and replace them one at a time, with the same
-// environment. The last old mail service is killed, so today's must finish its claims.
+// upgrade starts the services of an earlier release, two processes of each, and waits until they have emails in every
+// state. Those of the last release are then replaced one at a time, and rolled back once. Those of an older release are
+// all stopped before today's start. Either way, an old mail service is killed, so today's must finish its claims.
 func upgrade() Scenario {
-	s := infraScenario("upgrade", "the services of an earlier release are replaced one at a time, with emails in every state",
-		faultEveryState, faultMigrated, "notifyd-replaced", "bookingd-replaced", faultKilledAndReplaced, "last-bookingd-replaced", faultOldDeadLetter)
+	rolling := []string{
+		faultEveryState, faultMigrated, "notifyd-replaced", "bookingd-replaced", faultKilledAndReplaced, "last-bookingd-replaced",
+		faultOldDeadLetter, "notifyd-rolled-back", "bookingd-rolled-back",
+	}
+	s := infraScenario("upgrade", "the services of an earlier release are replaced, with emails in every state",
+		append(slices.Clone(rolling), faultAllReplaced)...)
+	s.FaultsOf = func(v Variant) []string {
+		if v.Release == targets.LastRelease() {
+			return rolling
+		}
+		return []string{faultEveryState, faultAllReplaced, faultOldDeadLetter}
+	}
 	s.Exclusive = false // the services are the variant's own
 	s.Variants = nil
 	for _, release := range targets.Releases() {
@@ -50,7 +61,7 @@ func upgrade() Scenario {
 	s.Faults = func(env *Env) []faults.Fault {
 		target, ok := env.Target.(upgradable)
 		if !ok {
-			return env.impossible(s.FaultNames, "the target has no earlier release")
+			return env.impossible(s.FaultsOf(env.Variant), "the target has no earlier release")
 		}
 		return append([]faults.Fault{everyState(env.Mail, env.Variant.HTTP)}, env.sequence(upgradeSteps(env, target)...)...)
 	}

@@ -22,6 +22,7 @@ import (
 const (
 	faultMigrated          = "migrated-under-load"
 	faultKilledAndReplaced = "killed-and-replaced"
+	faultAllReplaced       = "all-stopped-and-replaced"
 	faultOldDeadLetter     = "old-dead-letter-replayed"
 
 	// pendingFor is how long the scheduled campaign waits: beyond the time that an email needs to use
@@ -38,6 +39,8 @@ type upgradable interface {
 	States(ctx context.Context) (map[string]string, error)
 	Migrate(ctx context.Context) error
 	Upgrade(process string) error
+	RollBack(process string) error
+	Depths() *targets.Depths
 	ReplayOne(ctx context.Context, process, key string, attempts int) (targets.ReplayReport, error)
 }
 
@@ -46,20 +49,33 @@ type upgrading struct {
 	target upgradable
 }
 
-// upgradeSteps alternates between the services, so that each of today's works with an old one.
 func upgradeSteps(env *Env, target upgradable) []faults.Outage {
 	u := upgrading{env, target}
-	steps := []faults.Outage{
-		u.migrated(),
-		u.replaced(faults.Ended("notifyd-replaced", env.stoppable("notifyd-1"))),
-		u.replaced(faults.Ended("bookingd-replaced", env.stoppable("bookingd-1"))),
-		u.replaced(u.killedWhileSending("notifyd-2")),
-		u.replaced(faults.Ended("last-bookingd-replaced", env.stoppable("bookingd-2"))),
+	if env.Variant.Release == targets.LastRelease() {
+		return u.rolling()
 	}
-	for i := range steps {
-		steps[i].Restore = u.bothSend
+	return []faults.Outage{u.thenBothSend(u.allReplaced()), u.replayed()}
+}
+
+// rolling alternates between the services, so that each of today's works with an old one. The rollback
+// comes last, so that the old programs meet what today's have stored.
+func (u upgrading) rolling() []faults.Outage {
+	upgrade, rollBack := u.target.Upgrade, u.target.RollBack
+	return []faults.Outage{
+		u.thenBothSend(u.migrated()),
+		u.replaced(upgrade, faults.Ended("notifyd-replaced", u.stoppable("notifyd-1"))),
+		u.replaced(upgrade, faults.Ended("bookingd-replaced", u.stoppable("bookingd-1"))),
+		u.replaced(upgrade, u.killedWhileSending("notifyd-2")),
+		u.replaced(upgrade, faults.Ended("last-bookingd-replaced", u.stoppable("bookingd-2"))),
+		u.replayed(),
+		u.replaced(rollBack, faults.Ended("notifyd-rolled-back", u.stoppable("notifyd-2"))),
+		u.replaced(rollBack, faults.Ended("bookingd-rolled-back", u.stoppable("bookingd-2"))),
 	}
-	return append(steps, u.replayed())
+}
+
+func (u upgrading) thenBothSend(o faults.Outage) faults.Outage {
+	o.Restore = u.bothSend
+	return o
 }
 
 // bothSend waits until each mail service, old or new, has delivered further emails.
@@ -88,22 +104,29 @@ func (u upgrading) migrated() faults.Outage {
 	var counts string
 	return faults.Outage{
 		Title: faultMigrated, Target: "tables of both services",
-		Prepare: func(ctx context.Context) error {
-			_, pending := u.campaign("scheduled", time.Now().Add(pendingFor)).handOver(ctx, time.Time{})
-			_, expired := u.campaign("expired", time.Time{}).handOver(ctx, time.Now())
-			if err := errors.Join(pending, expired); err != nil {
-				return err
-			}
-			return u.awaitStates(ctx, func(states map[string]string) (err error) {
-				counts, err = countEveryState(states)
-				return err
-			})
+		Prepare: func(ctx context.Context) (err error) {
+			counts, err = u.awaitEveryState(ctx)
+			return err
 		},
 		Inject: func(ctx context.Context) (faults.Witness, error) {
 			text := fmt.Sprintf("today's programs migrated the tables while release %s ran, with these emails: %s", u.Variant.Release, counts)
 			return faults.Witness{Text: text, Count: 1}, u.target.Migrate(ctx)
 		},
 	}
+}
+
+// awaitEveryState returns the number of emails in each state, as soon as no state is without one.
+func (u upgrading) awaitEveryState(ctx context.Context) (counts string, err error) {
+	_, pending := u.campaign("scheduled", time.Now().Add(pendingFor)).handOver(ctx, time.Time{})
+	_, expired := u.campaign("expired", time.Time{}).handOver(ctx, time.Now())
+	if err := errors.Join(pending, expired); err != nil {
+		return "", err
+	}
+	err = u.awaitStates(ctx, func(states map[string]string) (err error) {
+		counts, err = countEveryState(states)
+		return err
+	})
+	return counts, err
 }
 
 func (u upgrading) campaign(name string, sendAfter time.Time) *marketing {
@@ -141,12 +164,12 @@ func (u upgrading) awaitStates(ctx context.Context, missing func(states map[stri
 	})
 }
 
-// replaced lets an outage that restarts its target start today's program. The kernel is the witness.
-func (u upgrading) replaced(o faults.Outage) faults.Outage {
+// replaced lets an outage that restarts its target start another release's program. The kernel is the witness.
+func (u upgrading) replaced(switchRelease func(process string) error, o faults.Outage) faults.Outage {
 	restart, p := o.Inject, u.Process(o.Target)
 	o.Inject = func(ctx context.Context) (faults.Witness, error) {
 		before, err := executable(p)
-		if err = errors.Join(err, u.target.Upgrade(o.Target)); err != nil {
+		if err = errors.Join(err, switchRelease(o.Target)); err != nil {
 			return faults.Witness{}, err
 		}
 		w, err := restart(ctx)
@@ -161,7 +184,7 @@ func (u upgrading) replaced(o faults.Outage) faults.Outage {
 		w.Text += fmt.Sprintf("; the SHA-256 of its program was %.8s and is %.8s", before.sha256, after.sha256)
 		return w, err
 	}
-	return o
+	return u.thenBothSend(o)
 }
 
 type programFile struct{ path, sha256 string }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -36,6 +37,17 @@ func TestEachReleaseIsUpgraded(t *testing.T) {
 		require.Equal(t, []Variant{{Policy: "at-most-once", Release: release}}, chosen[0].Variants)
 	}
 	require.ErrorContains(t, upgrade().Unavailable(t.Context(), Variant{Release: "0000000"}), "0000000")
+}
+
+func TestOnlyTheLastReleaseRunsBesideTodays(t *testing.T) {
+	t.Parallel()
+	s := upgrade()
+	for _, v := range s.Variants {
+		isLast := v.Release == targets.LastRelease()
+		require.Equal(t, isLast, slices.Contains(s.FaultsOf(v), faultMigrated), v.Name())
+		require.Equal(t, isLast, slices.Contains(s.FaultsOf(v), "notifyd-rolled-back"), v.Name())
+		require.Equal(t, !isLast, slices.Contains(s.FaultsOf(v), faultAllReplaced), v.Name())
+	}
 }
 
 func TestAVariantThatCannotRunIsSkippedWithItsReason(t *testing.T) {

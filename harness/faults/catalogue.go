@@ -363,6 +363,18 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InScenarios,
 	},
 	{
+		Name: "all-stopped-and-replaced", Text: "every process of an older release ends, one by SIGKILL; today's programs migrate the tables and start",
+		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
+	},
+	{
+		Name: "notifyd-rolled-back", Text: "today's notifyd gets SIGTERM, and the last release's is started",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+	},
+	{
+		Name: "bookingd-rolled-back", Text: "today's bookingd gets SIGTERM, and the last release's is started",
+		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+	},
+	{
 		Name: "migrated-under-load", Text: "the tables are migrated while an earlier release runs",
 		Harm: ev.Breaking(ev.Changed), Used: InScenarios,
 	},

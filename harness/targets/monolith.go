@@ -40,7 +40,7 @@ func StartMonolith(ctx context.Context, cfg PipelineConfig) (*Monolith, error) {
 		}
 		var addresses []func() string
 		for i := range cfg.NotifydCount {
-			if err := p.add("monolithd", i+1, p.cfg.Binaries.Monolithd, nil, p.monolithdEnv()); err != nil {
+			if err := p.add(ctx, "monolithd", i+1, p.cfg.Binaries.Monolithd, nil, p.monolithdEnv()); err != nil {
 				return err
 			}
 			addresses = append(addresses, p.programs[i].addr)

@@ -31,6 +31,8 @@ type program struct {
 	name     string
 	guardian *guardian.Guardian
 	command  guardian.Command
+	// first runs at the start. It differs from today only in a run that begins with an earlier release.
+	first, today version
 	// emit records every event of the process.
 	emit func(evidence.Process)
 

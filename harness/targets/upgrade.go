@@ -3,6 +3,7 @@ package targets
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +11,16 @@ import (
 
 // firstRelease has other names for some settings.
 const firstRelease = "c153e2a"
+
+// asInRelease returns the variables that an operator of a release gave a service, in place of today's.
+func asInRelease(today map[string]string, kind, release string) map[string]string {
+	env := maps.Clone(today)
+	delete(env, strings.ToUpper(kind)+"_HTTP_AUTH") // every release had the rule "loopback", without a setting
+	if release == firstRelease {
+		asInFirstRelease(env, kind)
+	}
+	return env
+}
 
 // asInFirstRelease writes a service's environment as an operator of the first release did. The
 // added variables have their defaults.
@@ -40,52 +51,80 @@ func MeetsOldDefect(booking string) bool {
 	return strings.ContainsAny(e.name+e.event, "\u200c\u200d") || strings.Contains(e.event, "=?")
 }
 
-// firstBinaries returns the programs that run at the start.
-func (c PipelineConfig) firstBinaries(ctx context.Context) (Binaries, error) {
-	if c.Release == "" {
-		return c.Binaries, nil
-	}
-	return BuildRelease(ctx, c.Release)
+// version is one release's program of a process, with that release's settings.
+type version struct {
+	path string
+	env  []string
 }
 
-// Migrate runs today's "bookingd migrate" and "notifyd migrate" in the environment of the
-// services, which keep running.
+// versionsOf returns today's version of a process, and the one that runs at the start.
+func (p *Pipeline) versionsOf(ctx context.Context, kind, path string, env map[string]string) (today, first version, err error) {
+	withOverrides := func(path string, env map[string]string) (version, error) {
+		p.override(env, strings.ToUpper(kind)+"_")
+		path, err := filepath.Abs(path)
+		return version{path, environ(env)}, err
+	}
+	today, err = withOverrides(path, maps.Clone(env))
+	if err != nil || p.cfg.Release == "" {
+		return today, today, err
+	}
+	released, err := BuildRelease(ctx, p.cfg.Release)
+	if err != nil {
+		return today, first, err
+	}
+	path = released.Notifyd
+	if kind == "bookingd" {
+		path = released.Bookingd
+	}
+	first, err = withOverrides(path, asInRelease(env, kind, p.cfg.Release))
+	return today, first, err
+}
+
+// Migrate runs today's "bookingd migrate" and "notifyd migrate", whichever programs the processes run.
 func (p *Pipeline) Migrate(ctx context.Context) error {
 	for _, process := range []string{"bookingd-1", "notifyd-1"} {
-		prog, path, err := p.todays(process)
+		prog, err := p.named(process)
 		if err != nil {
 			return err
 		}
-		if err := p.migrateWith(ctx, prog, path); err != nil {
+		if err := p.migrateWith(ctx, prog, prog.today); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Upgrade makes a process run today's program from its next start on, with the same environment.
+// Upgrade gives a process today's program and settings from its next start on.
 func (p *Pipeline) Upgrade(process string) error {
-	prog, path, err := p.todays(process)
+	prog, err := p.named(process)
 	if err != nil {
 		return err
 	}
-	if prog.command.Path == path {
-		return fmt.Errorf("upgrade %s: it has today's program already", process)
+	return prog.switchTo(prog.today)
+}
+
+// RollBack gives a process the program and the settings of [PipelineConfig.Release] from its next start on.
+func (p *Pipeline) RollBack(process string) error {
+	prog, err := p.named(process)
+	if err != nil {
+		return err
 	}
-	prog.command.Path = path
+	return prog.switchTo(prog.first)
+}
+
+func (p *program) switchTo(v version) error {
+	if p.command.Path == v.path {
+		return fmt.Errorf("%s has the program %s already", p.name, v.path)
+	}
+	p.command.Path = v.path
+	p.command.Env = v.env
 	return nil
 }
 
-// todays returns a process, and the path of today's program for it.
-func (p *Pipeline) todays(process string) (*program, string, error) {
+func (p *Pipeline) named(process string) (*program, error) {
 	i := slices.IndexFunc(p.programs, func(prog *program) bool { return prog.name == process })
 	if i < 0 {
-		return nil, "", fmt.Errorf("there is no process %s", process)
+		return nil, fmt.Errorf("there is no process %s", process)
 	}
-	path := p.cfg.Binaries.Notifyd
-	if strings.HasPrefix(process, "bookingd") {
-		path = p.cfg.Binaries.Bookingd
-	}
-	path, err := filepath.Abs(path)
-	return p.programs[i], path, err
+	return p.programs[i], nil
 }
