@@ -85,14 +85,10 @@ func (u upgrading) awaitBacklog(ctx context.Context) (messages, events int, err 
 	ctx, cancel := context.WithTimeout(ctx, stepBound)
 	defer cancel()
 	depths := u.target.Depths()
-	err = infra.Until(ctx, recoveryPoll, func() (bool, error) {
-		byQueue, err := depths.Read(ctx)
+	err = infra.Until(ctx, recoveryPoll, func() (_ bool, err error) {
+		messages, err = depths.Tickets()
 		if err != nil {
 			return false, err
-		}
-		messages = 0
-		for _, n := range byQueue {
-			messages += n
 		}
 		events, err = u.ticketsWithoutRow(ctx)
 		if err != nil {

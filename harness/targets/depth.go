@@ -23,6 +23,20 @@ func (p *Pipeline) Depths() *Depths { return &Depths{pipeline: p} }
 // ones, for the marketing queue. A queue whose leader did not answer is left out. An error says that the broker did not
 // answer; the next Read dials again.
 func (d *Depths) Read(ctx context.Context) (map[string]int, error) {
+	depths, err := d.read(queueTicket, queueMarketing, queueChunks)
+	if err != nil {
+		return nil, err
+	}
+	return withChunks(depths), ctx.Err()
+}
+
+// Tickets is the depth of the tickets' queue, which every release has. It is 0 if the leader did not answer.
+func (d *Depths) Tickets() (int, error) {
+	depths, err := d.read(queueTicket)
+	return depths[queueTicket], err
+}
+
+func (d *Depths) read(queues ...string) (map[string]int, error) {
 	if d.channel == nil {
 		var err error
 		if d.conn, d.channel, err = d.pipeline.channel(); err != nil {
@@ -30,7 +44,7 @@ func (d *Depths) Read(ctx context.Context) (map[string]int, error) {
 		}
 	}
 	depths := map[string]int{}
-	for _, queue := range []string{queueTicket, queueMarketing, queueChunks} {
+	for _, queue := range queues {
 		// A passive declaration changes nothing and is answered by the leader.
 		q, err := d.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
 		if err != nil {
@@ -40,7 +54,7 @@ func (d *Depths) Read(ctx context.Context) (map[string]int, error) {
 			depths[queue] = q.Messages
 		}
 	}
-	return withChunks(depths), ctx.Err()
+	return depths, nil
 }
 
 func withChunks(depths map[string]int) map[string]int {
