@@ -264,7 +264,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 	}}
 	unconnected := system.FailedConnections()
 	stopFollowing := live.followLogs(ctx)
-	err = t.unlessPlainer(system, how, live.work(ctx, f))
+	err = t.unlessPlainer(system, how, system.Explain(live.work(ctx, f)))
 	outputs := stopFollowing()
 	if err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package apptest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
 	"mailproof/internal/apptest/judge"
 	"mailproof/internal/apptest/record"
@@ -49,7 +47,7 @@ func RunJobs(ctx context.Context, c Config, jobs Jobs) (reports.Application, err
 func inJobs(c Config, jobs Jobs) *schedule {
 	t := &schedule{Config: c, Jobs: jobs, load: new(meter).read}
 	t.newRunner = func(services string, beside bool) (runner, error) {
-		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Copies: t.copies.Dir, Beside: beside})
+		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Beside: beside})
 	}
 	return t
 }
@@ -171,7 +169,7 @@ func (s *schedule) update(faults []Fault) error {
 	return s.judgeWith(entries)
 }
 
-// learn has the fault-free runs made. It knows their memory and their files only if asked to inspect them.
+// learn has the fault-free runs made. It knows their memory only if asked to inspect them.
 func (s *schedule) learn(ctx context.Context, inspect bool) (cost, error) {
 	o, needed := s.measure(ctx, task{Snapshots: snapshot.Store{Cache: s.cache}}, inspect)
 	s.single.Wait()
@@ -183,7 +181,7 @@ func (s *schedule) learn(ctx context.Context, inspect bool) (cost, error) {
 }
 
 // measure has the runs without a fault made, and measures the last one, which is the most like that of a fault.
-// It looks for their memory and their files only if asked to.
+// It looks for their memory only if asked to.
 func (s *schedule) measure(ctx context.Context, t task, inspect bool) (_ outcome, needed cost) {
 	marks, done := make(chan string), make(chan outcome, 1)
 	var used meter
@@ -206,7 +204,7 @@ func (s *schedule) measure(ctx context.Context, t task, inspect bool) (_ outcome
 	if inspect {
 		ticks = time.Tick(tick)
 	}
-	separate := append(application.TemporaryFolders(), realPath(s.File.Dir), realPath(s.Dir))
+	needed.shared = strings.Join(s.File.Share, ", ")
 	for {
 		select {
 		case mark := <-marks:
@@ -221,7 +219,6 @@ func (s *schedule) measure(ctx context.Context, t task, inspect bool) (_ outcome
 			used.read()
 			needed.cpu = max(needed.cpu, used.cpu-cpu) // a killed process's time may never reach its parent
 			needed.memory = max(needed.memory, used.memory())
-			needed.shared = cmp.Or(needed.shared, used.sharedFile(separate))
 		case o := <-done:
 			used.read()
 			needed.cpu, needed.seconds = max(needed.cpu, used.cpu-cpu), time.Since(began).Seconds()
@@ -237,12 +234,6 @@ func (s *schedule) report(text string, progress func(string)) {
 	} else if _, said := s.said.LoadOrStore(sentence, true); !said {
 		s.Say(sentence)
 	}
-}
-
-func realPath(path string) string {
-	path, _ = filepath.Abs(path)
-	resolved, _ := filepath.EvalSymlinks(path)
-	return cmp.Or(resolved, path)
 }
 
 // jobsFor chooses how many of the faults run at the same time, and says it.

@@ -5,16 +5,12 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prometheus/procfs"
 
-	"mailproof/harness/targets/application"
 	"mailproof/internal/freememory"
 )
 
@@ -147,62 +143,23 @@ func descendants(all []member, root int) (members []member) {
 	return members
 }
 
-// sharedFile is a file that a descendant has open to change it, and that all runs would share,
-// because it is in none of the folders. Logs and caches do not count.
-func (m *meter) sharedFile(folders []string) string {
-	for _, p := range m.family {
-		fds, _ := p.FileDescriptors()
-		for _, fd := range slices.DeleteFunc(fds, func(fd uintptr) bool { return fd <= 2 }) {
-			link := fmt.Sprintf("/proc/%d/fd/%d", p.PID, fd)
-			path, _ := os.Readlink(link)
-			if !couldBeShared(path, folders) || !opensForChange(p, fd) {
-				continue
-			}
-			// A folder that is mounted only for the run has other files than this process sees there.
-			its, err := os.Stat(link)
-			ours, missing := os.Stat(path)
-			if err == nil && missing == nil && its.Mode().IsRegular() && os.SameFile(its, ours) {
-				return path
-			}
-		}
-	}
-	return ""
-}
-
-func couldBeShared(path string, folders []string) bool {
-	lower := strings.ToLower(path)
-	temporary := strings.TrimPrefix(path, realPath(os.TempDir()))
-	ours := strings.HasPrefix(temporary, "/mp-") || strings.HasPrefix(temporary, "/mailproof-") // the files of the services
-	return filepath.IsAbs(path) && !ours && !strings.Contains(lower, "cache") && !strings.HasSuffix(lower, ".log") &&
-		!slices.ContainsFunc(append([]string{"/proc", "/sys"}, folders...), func(f string) bool { return application.Inside(f, path) })
-}
-
-func opensForChange(p procfs.Proc, fd uintptr) bool {
-	info, err := p.FDInfo(fmt.Sprint(fd))
-	if err != nil {
-		return false
-	}
-	flags, err := strconv.ParseInt(info.Flags, 8, 64)
-	return err == nil && int(flags)&(os.O_WRONLY|os.O_RDWR) != 0
-}
-
 // cost is what the runs without a fault needed.
 type cost struct {
 	services float64 // CPU seconds to start them
 	seconds  float64 // of one run
 	cpu      float64 // CPU seconds of one run
 	memory   int     // bytes at most, with the services
-	shared   string  // see [meter.sharedFile]
+	shared   string  // the paths under share
 }
 
 // jobs is how many faults can run side by side with so many cores and bytes of free memory, and
 // why not all.
 func (c cost) jobs(faults, cores, memory int) (n int, why string) {
 	if c.shared != "" {
-		return 1, fmt.Sprintf("the application changes %s, which parallel runs would share", c.shared)
+		return 1, fmt.Sprintf("parallel runs would share %s", c.shared)
 	}
 	n = faults
-	const spare = 100 << 20 // for the copy of /tmp, which holds the services' files
+	const spare = 100 << 20 // for what a run writes, which is kept in memory
 	if fit := int(0.6 * float64(memory) / float64(c.memory+spare)); fit < n {
 		n, why = fit, fmt.Sprintf("a run needs %d MB of memory", c.memory>>20)
 	}

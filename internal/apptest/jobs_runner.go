@@ -162,8 +162,7 @@ type jobSettings struct {
 	Dir      string
 	Seed     uint64
 	Services string
-	Copies   string // folder of the first job's snapshots
-	Beside   bool   // other jobs run at the same time
+	Beside   bool // other jobs run at the same time
 }
 
 // job is a runner in a second process, with a network and mounts of its own. It ends when the pipe
@@ -283,7 +282,7 @@ func readTasks(pipe *os.File, tasks chan<- task, ended func()) {
 	}
 }
 
-// enterJob makes the network and the folders of this process usable.
+// enterJob makes the network of this process usable.
 func enterJob(configure func(dir string, seed uint64) (Config, error)) (*localRunner, error) {
 	var settings jobSettings
 	if err := errors.Join(json.Unmarshal([]byte(os.Getenv(jobMarker)), &settings), os.Unsetenv(jobMarker)); err != nil {
@@ -296,10 +295,7 @@ func enterJob(configure func(dir string, seed uint64) (Config, error)) (*localRu
 	if _, _, err := application.Isolate(); err != nil {
 		return nil, noIsolation(err)
 	}
-	if settings.Beside {
-		err = application.OwnTemporaryFoldersWith(settings.Copies, c.File.Dir, c.Dir)
-	}
-	return &localRunner{config: c, services: settings.Services, beside: settings.Beside}, err
+	return &localRunner{config: c, services: settings.Services, beside: settings.Beside}, nil
 }
 
 // distinct passes on each text that differs from the one before. Calls may overlap.

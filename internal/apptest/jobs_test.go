@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -12,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/verify"
@@ -229,27 +227,6 @@ func TestJobsFollowTheCostOfARun(t *testing.T) {
 		require.Equal(t, c.jobs, jobs, name)
 		require.Equal(t, jobs < 20, why != "", name)
 	}
-}
-
-func TestAFileThatAProcessChangesOutsideItsFoldersIsFound(t *testing.T) {
-	dir := realPath(t.TempDir())
-	cmd := exec.Command("cat")
-	for _, name := range []string{"shop.log", "settings", "shop.db"} {
-		mode := map[bool]int{true: os.O_RDONLY, false: os.O_RDWR}[name == "settings"]
-		file, err := os.OpenFile(filepath.Join(dir, name), mode|os.O_CREATE, 0o600)
-		require.NoError(t, err)
-		defer func() { _ = file.Close() }()
-		cmd.ExtraFiles = append(cmd.ExtraFiles, file)
-	}
-	input, err := cmd.StdinPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	var m meter
-	m.read()
-	m.family = slices.DeleteFunc(m.family, func(p procfs.Proc) bool { return p.PID != cmd.Process.Pid }) // those of other tests
-	require.Equal(t, filepath.Join(dir, "shop.db"), m.sharedFile(nil))
-	require.Empty(t, m.sharedFile([]string{dir}))
-	require.NoError(t, errors.Join(input.Close(), cmd.Wait()))
 }
 
 func TestTheLastLineNamesWhatACrowdedRunMissed(t *testing.T) {

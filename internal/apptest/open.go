@@ -165,7 +165,7 @@ func (t *trial) openCopy(ctx context.Context, a row, variables map[string]string
 	if !kept {
 		return o, fmt.Errorf("open: the mail server no longer has %q to %s", a.Subject, a.Recipient)
 	}
-	file, err := os.CreateTemp("", "mailproof-*.eml")
+	file, err := os.CreateTemp(t.TempDir(), "mailproof-*.eml")
 	if err != nil {
 		return o, err
 	}

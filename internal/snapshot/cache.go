@@ -26,7 +26,7 @@ const (
 	// MaxBytes limits all snapshots of a cache together.
 	MaxBytes = 2 << 30
 	// format changes with the layout of the archives, and with the options that shape a server's data.
-	format       = "1"
+	format       = "2"
 	manifestName = "manifest"
 )
 

@@ -36,7 +36,7 @@ type Store struct {
 	// Prepared is nil unless that was saved. WhyNot may then say why: "it sends email".
 	Prepared *Addresses
 	WhyNot   string
-	// Outside are the files that prepare may reset, and that no archive has, as it left them.
+	// Outside are the shared files that prepare may reset, and that no archive has, as it left them.
 	Outside States
 	// Reused says that an earlier test saved it. Insisted says that nothing may turn it off.
 	Reused, Insisted bool

@@ -6,7 +6,8 @@
 //   - Each [System] is new: an empty database, an empty broker, an empty mail server, and a
 //     folder of its own.
 //   - No process and no service outlives [Machine.Close], nor the calling process.
-//   - After [Isolate], nothing that runs here can reach another machine. Containers never can.
+//   - After [Isolate], nothing that runs here can reach another machine, and no command of the file can
+//     change a file or reach a socket of this one, except for [File.Share].
 package application
 
 import (

@@ -10,9 +10,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"mailproof/harness/targets/application/internal/sandbox"
 )
 
 // protectFolder gives the run's commands a temporary overlay or copy of the application's folder. So a
@@ -36,7 +37,7 @@ func (s *System) protectFolder(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.scratch, err = filepath.Abs(s.scratch); err != nil {
+	if s.scratch, err = realPath(s.scratch); err != nil {
 		return err
 	}
 	s.folder = filepath.Join(s.scratch, "seen")
@@ -63,22 +64,13 @@ func (s *System) fillScratch(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := s.newSandbox(); err != nil {
+		return err
+	}
 	if s.file.CopyFolder {
 		return s.showCopy(ctx)
 	}
 	return s.showOverlay(ctx)
-}
-
-// showScratch keeps the scratch folder visible to an application that lies above it, as in /tmp.
-func (s *System) showScratch() error {
-	if inside, ok := below(s.file.Dir, s.scratch); ok && s.scratch != "" {
-		target := filepath.Join(s.folder, inside)
-		if err := os.MkdirAll(target, 0o755); err != nil { // a copy lacks it
-			return err
-		}
-		return s.mount(s.scratch, target, "", unix.MS_BIND|unix.MS_REC, "")
-	}
-	return nil
 }
 
 // below returns path as it is called inside dir, and whether it is there.
@@ -96,22 +88,26 @@ func sharesMounts() bool {
 	return err == nil && own == machine && os.Getpid() != 1
 }
 
-// overlay mounts one. Each %s of options stands for a folder, whose name may hold the commas and
-// colons that divide the options.
+// overlay mounts one until the system is closed: see [sandbox.Overlay].
 func (s *System) overlay(target, options string, folders ...string) error {
-	var names []any
-	for _, folder := range folders {
-		fd, err := unix.Open(folder, unix.O_PATH|unix.O_CLOEXEC, 0)
-		if err != nil {
-			return &os.PathError{Op: "open", Path: folder, Err: err}
-		}
-		defer func() { _ = unix.Close(fd) }()
-		names = append(names, descriptorPath(fd))
+	target, err := filepath.EvalSymlinks(target)
+	if err != nil {
+		return err
 	}
-	return s.mount("overlay", target, "overlay", 0, fmt.Sprintf(options, names...))
+	if err := sandbox.Overlay(target, options, folders...); err != nil {
+		return err
+	}
+	s.mounts = append(s.mounts, target)
+	return nil
 }
 
-func descriptorPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
+func realPath(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
+}
 
 // mount mounts something until the system is closed.
 func (s *System) mount(source, target, kind string, flags uintptr, options string) error {
@@ -128,6 +124,7 @@ func (s *System) mount(source, target, kind string, flags uintptr, options strin
 
 // forgetFolders takes back all mounts, and removes the temporary files.
 func (s *System) forgetFolders() (err error) {
+	err = s.sandbox.Close()
 	for _, target := range slices.Backward(s.mounts) {
 		failed := unix.Unmount(target, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 		// The kernel takes a mount back when the machine replaces or removes its target, as the installation of a package does.

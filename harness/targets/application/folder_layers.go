@@ -85,12 +85,19 @@ func (s *System) showOverlay(ctx context.Context) error {
 	options, ok := overlayOptions(layers)
 	s.userOverlay, s.noXattrs = options == userOptions, !ok
 	lower, folders := "lowerdir=%s", []string{s.file.Dir, s.changes(), filepath.Join(layers, "work")}
+	dir, err := realPath(s.file.Dir)
+	if err != nil {
+		return err
+	}
 	own, err := s.ownedLayer(ctx)
 	if err != nil {
 		return fmt.Errorf("copy the files of other owners and groups: %w", err)
 	}
-	if entries, _ := os.ReadDir(own); len(entries) > 0 {
-		lower, folders = "lowerdir=%s:%s", slices.Insert(folders, 0, own)
+	for _, layer := range []string{own, s.sandbox.Additions(dir)} {
+		if entries, _ := os.ReadDir(layer); len(entries) > 0 {
+			lower += ":%s"
+			folders = slices.Insert(folders, 0, layer)
+		}
 	}
 	if err := s.overlay(s.folder, lower+",upperdir=%s,workdir=%s"+options, folders...); err != nil {
 		return fmt.Errorf("%w. No overlay is possible here: %s", err, setCopyFolder)
@@ -162,7 +169,7 @@ func (s *System) folderHint() string {
 	if s.folder == "" {
 		return ""
 	}
-	const ownMount = "Nothing can be renamed between its folder and /tmp or $RUN_DIR, which are separate mounts in a test."
+	const ownMount = "Nothing can be renamed between its folder, $RUN_DIR and other folders, which are separate mounts in a test."
 	logs := strings.Join(s.logTails(), "\n")
 	switch {
 	case s.userOverlay && crossDevice.MatchString(logs):

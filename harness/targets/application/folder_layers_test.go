@@ -111,16 +111,6 @@ func TestFoldersCanBeRemovedOnAnOlderKernel(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 	require.NoDirExists(t, s.disk)
 	require.FileExists(t, filepath.Join(f.Dir, "cache/sub/file"))
-
-	temporary := folderWith(t, t.TempDir(), texts{"cache/sub/file": "x", "disk/file": ""})
-	disk := filepath.Join(temporary, "disk")
-	require.NoError(t, overlayTemporary(temporary, "ramfs", disk, []string{disk}))
-	out, err := exec.CommandContext(t.Context(), "sh", "-c", `cd "$0" && `+remove, temporary).CombinedOutput()
-	for range 2 { // the overlay, and the memory below it
-		require.NoError(t, syscall.Unmount(temporary, syscall.MNT_DETACH))
-	}
-	require.NoError(t, err, string(out))
-	require.FileExists(t, filepath.Join(temporary, "cache/sub/file"))
 }
 
 func TestFoldersAreRenamedOrTheErrorNamesTheSetting(t *testing.T) {

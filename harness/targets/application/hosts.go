@@ -114,12 +114,18 @@ func (s *System) coverLibraries() error {
 	return nil
 }
 
-// prefixes are the folders in which the file's commands may find their interpreters and libraries.
-func (f File) prefixes() (all []string) {
-	texts := slices.AppendSeq([]string{f.Prepare, f.Order, f.Workload, f.Cancel, f.Flood, strings.ReplaceAll(os.Getenv("PATH")+":", ":", "/:")}, maps.Values(f.Env))
+// texts are the file's commands and the values of its variables.
+func (f File) texts() []string {
+	texts := slices.AppendSeq([]string{f.Prepare, f.Order, f.Workload, f.Cancel, f.Flood, f.Open, f.Expect, f.Pending, f.HandedOver}, maps.Values(f.Env))
 	for _, p := range f.Processes {
 		texts = append(texts, p.Run)
 	}
+	return texts
+}
+
+// prefixes are the folders in which the file's commands may find their interpreters and libraries.
+func (f File) prefixes() (all []string) {
+	texts := append(f.texts(), strings.ReplaceAll(os.Getenv("PATH")+":", ":", "/:"))
 	for _, found := range inBin.FindAllStringSubmatch(strings.Join(texts, " "), -1) {
 		all = append(all, found[1])
 	}

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"strconv"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -16,7 +17,7 @@ import (
 
 // Isolate runs this program again, with the same arguments, in a network namespace that has
 // nothing but loopback, and returns its exit code. In the second process it returns inside. That
-// process also has mounts of its own: see [System.protectFolder].
+// process also has mounts of its own: see [System.protectFolder] and [System.buildSandbox].
 func Isolate() (inside bool, code int, err error) {
 	if Isolated() {
 		return true, 0, furnish()
@@ -58,7 +59,7 @@ func IsolatedCopy() *exec.Cmd {
 		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
 		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
 		cmd.SysProcAttr.AmbientCaps = []uintptr{
-			unix.CAP_NET_ADMIN, unix.CAP_SYS_ADMIN, unix.CAP_NET_BIND_SERVICE, unix.CAP_NET_RAW,
+			unix.CAP_NET_ADMIN, unix.CAP_SYS_ADMIN, unix.CAP_NET_BIND_SERVICE, unix.CAP_NET_RAW, unix.CAP_SYS_CHROOT,
 			unix.CAP_CHOWN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, // an overlay copies files with them
 		}
 	}
@@ -70,10 +71,21 @@ func furnish() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("mount: %w", err)
 	}
-	if err := loopbackUp(); err != nil {
+	if err := errors.Join(keepDescriptors(), loopbackUp()); err != nil {
 		return err
 	}
 	return addAddresses()
+}
+
+// keepDescriptors passes no file or connection of the caller on to the application.
+func keepDescriptors() error {
+	open, err := os.ReadDir("/proc/self/fd")
+	for _, entry := range open {
+		if fd, _ := strconv.Atoi(entry.Name()); fd > syscall.Stderr {
+			syscall.CloseOnExec(fd)
+		}
+	}
+	return err
 }
 
 // loopbackUp starts the loopback interface, which a new network has and does not use.

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"mailproof/harness/infra/guardian"
+	"mailproof/harness/targets/application/internal/sandbox"
 )
 
 // families returns for each root that runs the process itself, and then all that it has started.
@@ -32,7 +33,7 @@ func families(roots ...int) map[int][]procfs.ProcStat {
 	}
 	for pid, family := range found {
 		root, mounts := family[0], mountsOf(pid)
-		own := mounts != "" && mounts != mountsOf(os.Getpid())
+		own := mounts != "" && mounts != mountsOf(os.Getpid()) && !sandbox.Entering(root.Comm)
 		for _, orphan := range children[root.PPID] {
 			if orphan.PID != pid && (orphan.Session == pid || own && mountsOf(orphan.PID) == mounts) {
 				family = append(family, orphan)

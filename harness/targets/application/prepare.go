@@ -25,7 +25,7 @@ import (
 const (
 	// worthCopying is the least time of a prepare whose result is copied.
 	worthCopying = 500 * time.Millisecond
-	// filesArchive has the changes of the application's folder, and $RUN_DIR.
+	// filesArchive has the changes of the application's folder and of all others, and $RUN_DIR.
 	filesArchive = "files"
 	// savedDatabase is the name of Postgres's database in a snapshot.
 	savedDatabase = "app"
@@ -215,7 +215,7 @@ func (s *System) saveSnapshot(ctx context.Context, used trace.Result, began time
 
 // save copies the files and the servers' data.
 func (s *System) save(ctx context.Context, v *saving) error {
-	if err := s.archive(ctx, v, filesArchive, s.scratch, changesFolder, "data"); err != nil {
+	if err := s.archive(ctx, v, filesArchive, s.scratch, changesFolder, outsideFolder, "data"); err != nil {
 		return err
 	}
 	for _, server := range s.servers {

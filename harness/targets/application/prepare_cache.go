@@ -99,6 +99,8 @@ func (s *System) readInputs() error {
 		}
 		m.inputs["the service "+service] = snapshot.Digest(fmt.Sprint(program))
 	}
+	m.inputs["share"] = snapshot.Digest(s.shared...)
+	m.inputs["the list of mounts"] = mountsDigest()
 	m.inputs["the command"] = snapshot.Digest(f.Prepare)
 	m.inputs["the folder's path"] = snapshot.Digest(folder, f.Dir, m.Snapshots.Scratch)
 	m.inputs["copy-folder"], m.inputs["prepare-each-run"] = fmt.Sprint(f.CopyFolder), fmt.Sprint(f.insistsOnSnapshot())

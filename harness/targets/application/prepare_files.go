@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/harness/targets/application/internal/sandbox"
 	"mailproof/harness/targets/application/internal/trace"
 	"mailproof/internal/snapshot"
 )
@@ -22,7 +23,7 @@ var (
 
 // usedFiles is what prepare has done with files that are in no snapshot.
 type usedFiles struct {
-	// outside has what it may reset: the files that it wrote or missed, and the folders that it listed.
+	// outside has the shared paths that it may reset: the files that it wrote or missed, and the folders that it listed.
 	// While they stay as it left them, running it again would change nothing.
 	outside snapshot.States
 	// inputs has all on which its result may depend, such as libraries.
@@ -40,9 +41,10 @@ func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFile
 	shared := slices.Concat(realPaths("/tmp", "/var/tmp", "/dev/shm", os.TempDir(), os.Getenv("HOME")), folder)
 	own := s.ownPaths()
 	for path, use := range s.resolve(paths) {
-		inFolder, isDevice := insideAny(folder, path), Inside("/dev", path) && !Inside("/dev/shm", path)
+		inFolder, isDevice := insideAny(folder, path), sandbox.Inside("/dev", path) && !sandbox.Inside("/dev/shm", path)
+		isReal := insideAny(s.shared, path)
 		isOwn := insideAny(own, path) || isDevice
-		if use&(trace.Connect|trace.Bind) == trace.Connect && !isOwn && !inFolder && !harmlessSocket.MatchString(path) {
+		if use&(trace.Connect|trace.Bind) == trace.Connect && isReal && !harmlessSocket.MatchString(path) {
 			u.socket = path
 		}
 		isLog := use&(trace.Append|trace.Write) == trace.Append
@@ -51,7 +53,7 @@ func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFile
 		}
 		info, missing := os.Lstat(path)
 		isFolder, isWritten := missing == nil && info.IsDir(), use&(trace.Write|trace.Bind) != 0
-		isShared := slices.ContainsFunc(shared, func(dir string) bool { return Inside(path, dir) })
+		isShared := slices.ContainsFunc(shared, func(dir string) bool { return sandbox.Inside(path, dir) })
 		switch {
 		case isShared:
 			continue
@@ -69,7 +71,7 @@ func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFile
 		if toolState.MatchString(belowAny(shared, path)) {
 			continue
 		}
-		if u.inputs.Add(path); !inFolder { // no run changes the real folder
+		if u.inputs.Add(path); isReal { // no run changes any other
 			u.outside[path], u.written[path] = u.inputs[path], isWritten
 		}
 	}
@@ -90,14 +92,14 @@ func (s *System) ownPaths() []string {
 }
 
 func insideAny(folders []string, path string) bool {
-	return slices.ContainsFunc(folders, func(folder string) bool { return Inside(folder, path) })
+	return slices.ContainsFunc(folders, func(folder string) bool { return sandbox.Inside(folder, path) })
 }
 
 // belowAny cuts the longest of these folders from a path, so that their own names do not count.
 func belowAny(folders []string, path string) string {
 	shortest := path
 	for _, folder := range folders {
-		if rest := strings.TrimPrefix(path, folder); Inside(folder, path) && len(rest) < len(shortest) {
+		if rest := strings.TrimPrefix(path, folder); sandbox.Inside(folder, path) && len(rest) < len(shortest) {
 			shortest = rest
 		}
 	}
@@ -118,7 +120,8 @@ func realPaths(paths ...string) (found []string) {
 // Unlike [filepath.EvalSymlinks], it accepts a path that does not exist.
 func (s *System) resolve(paths map[string]trace.Use) map[string]trace.Use {
 	const maxLinks = 40
-	resolved, known, folder := map[string]trace.Use{}, map[string]string{"": "/"}, realPaths(s.file.Dir)
+	resolved := map[string]trace.Use{}
+	known := map[string]string{"": "/"}
 	var follow func(path string, links int) string
 	follow = func(path string, links int) string {
 		if found, ok := known[path]; ok {
@@ -127,12 +130,8 @@ func (s *System) resolve(paths map[string]trace.Use) map[string]trace.Use {
 		slash := strings.LastIndexByte(path, '/')
 		parent := follow(path[:slash], links)
 		found := filepath.Join(parent, path[slash+1:])
-		seen := found
-		if insideAny(folder, found) {
-			seen = s.folder + belowAny(folder, found)
-		}
 		// The links of /proc would be those of this process.
-		if target, err := os.Readlink(seen); err == nil && links < maxLinks && !Inside("/proc", found) {
+		if target, err := s.sandbox.Readlink(found); err == nil && links < maxLinks && !sandbox.Inside("/proc", found) {
 			if resolved[found] |= trace.Read; !filepath.IsAbs(target) {
 				target = parent + "/" + target
 			}

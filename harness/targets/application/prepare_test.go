@@ -103,7 +103,7 @@ func TestOnlyWhatPrepareDidTurnsItsSnapshotOff(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, errors.Join(os.RemoveAll(filepath.Join(outside, "empty/sub")), closeButKeep(server)))
 			t.Setenv("OUT", outside)
-			f := loadIn(t, "services: ["+c.services+"]", nil)
+			f := loadIn(t, "share: $OUT\nservices: ["+c.services+"]", nil)
 			f.Prepare = "echo $$ > pid; " + c.prepare
 			m := savingMachine(t, f)
 			first, second := runOnce(t, m, f, "cat pid; "+c.run), runOnce(t, m, f, "cat pid; "+c.run)
@@ -127,7 +127,7 @@ func TestNeverInsistsOnTheSnapshot(t *testing.T) {
 		return
 	}
 	t.Setenv("OUT", t.TempDir())
-	f := loadIn(t, "prepare-each-run: never\nprepare: echo $$ > pid; date -u -d '10 min' +%FT%T > token; echo > $OUT/db", nil)
+	f := loadIn(t, "share: $OUT\nprepare-each-run: never\nprepare: echo $$ > pid; date -u -d '10 min' +%FT%T > token; echo > $OUT/db", nil)
 	m := savingMachine(t, f)
 	m.worthCopying = time.Hour
 	require.Equal(t, runOnce(t, m, f, "cat pid; echo 1 >> $OUT/db"), runOnce(t, m, f, "cat pid"))

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"mailproof/harness/targets/application/internal/sandbox"
 	"mailproof/harness/targets/application/internal/trust"
 	"mailproof/internal/sendmail"
 )
@@ -98,7 +99,7 @@ func (s *System) cover(path, file string) error {
 		return nil // nothing is there that the test could run
 	}
 	defer func() { _ = unix.Close(at) }()
-	if err := unix.Mount(file, descriptorPath(at), "", unix.MS_BIND, ""); err != nil {
+	if err := unix.Mount(file, sandbox.DescriptorPath(at), "", unix.MS_BIND, ""); err != nil {
 		return &os.PathError{Op: "mount", Path: path, Err: err}
 	}
 	s.mounts = append(s.mounts, path)

@@ -92,7 +92,7 @@ func (s *System) Seen() []string {
 	if s == nil || s.SMTP == nil || s.Resend == nil {
 		return nil
 	}
-	seen := slices.Concat(s.seenAtFakes(), s.Unanswered(), s.unknownNames(), s.strays.sentences())
+	seen := slices.Concat(s.seenAtFakes(), s.Unanswered(), s.unknownNames(), s.strays.sentences(), s.sandboxHints(""))
 	if note := s.file.Plain.String(); note != "" {
 		seen = append(seen, note)
 	}

@@ -23,6 +23,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/targets/application/internal/names"
+	"mailproof/harness/targets/application/internal/sandbox"
 	"mailproof/internal/snapshot"
 )
 
@@ -57,7 +58,9 @@ type System struct {
 	userOverlay  bool   // folder is an overlay with [userOptions]
 	noXattrs     bool   // see [overlayOptions]
 	mounts       []string
-	certificates string // folder of the files that trust names
+	sandbox      *sandbox.Sandbox // nil without [Isolate]
+	shared       []string         // the real paths of [File.Share]
+	certificates string           // folder of the files that trust names
 	trust        map[string]string
 	names        *names.Server // nil if no host name leads to the fakes
 	strays       *strays
@@ -106,9 +109,13 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 			if hint := s.folderHint(); hint != "" {
 				err = fmt.Errorf("%w\n%s", err, hint)
 			}
-			err = errors.Join(f.explainMariaDB(err), s.Close(context.WithoutCancel(ctx)))
+			err = errors.Join(f.explainMariaDB(s.Explain(err)), s.Close(context.WithoutCancel(ctx)))
 		}
 	}()
+	if s.shared, err = f.sharedPaths(); err != nil {
+		own = false
+		return s, err
+	}
 	s.chooseOrigin(name)
 	var services map[string]string
 	host := "127.0.0.1"
@@ -131,7 +138,7 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 	if err := s.protectFolder(ctx); err != nil {
 		return s, err
 	}
-	for _, step := range []func() error{s.redirect, s.redirectHosts, s.coverLibraries, s.showScratch} {
+	for _, step := range []func() error{s.redirect, s.redirectHosts, s.coverLibraries, s.buildSandbox} {
 		if err := step(); err != nil {
 			return s, err
 		}
@@ -227,15 +234,21 @@ func (s *System) program(name, line string) guardian.Command {
 	return c
 }
 
-// shell returns the command that runs a line of the file.
+// shell returns the command that runs a line of the file. Every such line must go through it.
 func (s *System) shell(name, line string) guardian.Command {
-	log := s.log(name)
-	c := guardian.Command{Path: "/bin/sh", Args: []string{"-c", line}, Env: s.env, Dir: s.file.Dir, Stdout: log, Stderr: log}
-	if s.folder != "" {
-		c.Path = "/usr/bin/unshare"
-		c.Args = []string{"--mount", "/bin/sh", "-c", `mount --rbind "$0" "$1" && cd "$1" && exec /bin/sh -c "$2"`, s.folder, s.file.Dir, line}
+	c := s.ownShell(name, line)
+	if s.sandbox != nil {
+		words := s.sandbox.Command("/bin/sh", "-c", `cd "$0" && exec /bin/sh -c "$1"`, s.file.Dir, line)
+		c.Path = words[0]
+		c.Args = words[1:]
 	}
 	return c
+}
+
+// ownShell returns the command that runs a line of mailproof itself, outside the sandbox.
+func (s *System) ownShell(name, line string) guardian.Command {
+	log := s.log(name)
+	return guardian.Command{Path: "/bin/sh", Args: []string{"-c", line}, Env: s.env, Dir: s.file.Dir, Stdout: log, Stderr: log}
 }
 
 func (s *System) log(name string) string { return filepath.Join(s.dir, name+".log") }

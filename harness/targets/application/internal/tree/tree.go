@@ -43,7 +43,7 @@ func Copy(ctx context.Context, from, to string, include func(name string) bool) 
 		}
 		target := filepath.Join(to, name)
 		if !info.IsDir() {
-			return copyEntry(path, target, info)
+			return CopyEntry(path, target, info)
 		}
 		folders = append(folders, folder{target, info})
 		return os.MkdirAll(target, 0o700)
@@ -54,6 +54,14 @@ func Copy(ctx context.Context, from, to string, include func(name string) bool) 
 	return err
 }
 
+// CopyMissing is [Copy] into a folder that keeps the files that it has.
+func CopyMissing(from, to string) error {
+	return Copy(context.Background(), from, to, func(name string) bool {
+		info, err := os.Lstat(filepath.Join(to, name))
+		return err != nil || info.IsDir()
+	})
+}
+
 // unlessUnreadable drops the error of an entry that is another user's, or that has just been removed.
 func unlessUnreadable(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {
@@ -62,7 +70,8 @@ func unlessUnreadable(err error) error {
 	return err
 }
 
-func copyEntry(from, to string, info fs.FileInfo) error {
+// CopyEntry copies a file, a link or a named pipe.
+func CopyEntry(from, to string, info fs.FileInfo) error {
 	switch info.Mode().Type() {
 	case fs.ModeSymlink:
 		target, err := os.Readlink(from)

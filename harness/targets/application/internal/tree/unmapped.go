@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -26,7 +27,7 @@ func Unmapped(ctx context.Context, dir string) map[string]bool {
 		}
 		return can
 	}
-	for line := range strings.SplitSeq(list(ctx, dir), "\x00") {
+	for line := range strings.SplitSeq(find(ctx, dir, ".", "-xdev", "-printf", `%U:%G %P\0`), "\x00") {
 		owner, name, _ := strings.Cut(line, " ")
 		if owner != "1:1" && name != "" {
 			unmapped[name] = true
@@ -45,11 +46,23 @@ func Unmapped(ctx context.Context, dir string) map[string]bool {
 	return needed
 }
 
-// list prints "uid:gid name" for each entry that can be reached, a folder before its content. It
-// looks from a namespace in which the user is 1:1, because an unmapped id shows as that of nobody,
-// who may be the user.
-func list(ctx context.Context, dir string) string {
-	find := exec.CommandContext(ctx, "find", ".", "-xdev", "-printf", `%U:%G %P\0`)
+// searchDepth is how far below a folder [Writable] looks, as from / to /var/lib/shop/uploads.
+const searchDepth = "4"
+
+// Writable is a quick [Unmapped] for the whole machine. It returns the entries of other owners at and near the starts that
+// the user may change, and the folders that hold entries of the user. It does not look into these entries.
+func Writable(starts []string) []string {
+	expression := `-xdev -maxdepth ` + searchDepth + ` -mindepth 1 -type l -o -uid 1 -gid 1 -printf %h\0 -prune -o -writable -print0`
+	found := strings.Split(find(context.Background(), "/", slices.Concat(starts, strings.Fields(expression))...), "\x00")
+	found = slices.DeleteFunc(append(found, starts...), func(path string) bool { return !filepath.IsAbs(path) })
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+// find prints a folder before its content. It looks from a namespace in which the user is 1:1, because an
+// unmapped id shows as that of nobody, who may be the user.
+func find(ctx context.Context, dir string, args ...string) string {
+	find := exec.CommandContext(ctx, "find", args...)
 	find.Dir = dir
 	find.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER,
