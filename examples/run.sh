@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the examples, and rewrites the table in docs/engines.md: run.sh [SEED...]
+# Tests the examples, and rewrites the table in docs/test/engines.md: run.sh [SEED...]
 # Those that know the variable CAREFUL are tested a second time with it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -21,4 +21,4 @@ for seed in "${seeds[@]}"; do
 		echo "$name ended with exit code $?: $1/$name.log"' "$seed" "$out"
 done
 table=$(go run ./reports/enginetable "${seeds[@]/#/runs/engines/}")
-go run ./internal/docgen/measured docs/engines.md <<<"$table"
+go run ./internal/docgen/measured docs/test/engines.md <<<"$table"

@@ -40,7 +40,7 @@ taken over. Writes the table as Markdown.
 		Example: `  mailproof crash-table                                       the whole table
   mailproof crash-table --point worker.after-250              one crash point, under each policy
   mailproof crash-table --point smtp --policy at-most-once --act pause
-  mailproof crash-table --from runs/latest --resume --write docs/crash-table.md
+  mailproof crash-table --from runs/latest --resume --write docs/harness/crash-table.md
   mailproof crash-table --from runs/latest --no-run           the table of a run, without running anything`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

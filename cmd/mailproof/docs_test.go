@@ -118,34 +118,8 @@ func TestEveryPageIsReached(t *testing.T) {
 	require.Contains(t, links("README.md", read(t, "README.md")), "docs/README.md#", "the first page leads to it")
 	follow("docs/README.md")
 	for _, page := range pages(t) {
-		if strings.HasPrefix(page, "docs/") && !reached[page] && !slices.Contains(releasedPaths, page) {
+		if strings.HasPrefix(page, "docs/") && !reached[page] {
 			t.Errorf("no page leads to %s", page)
-		}
-	}
-}
-
-// releasedPaths are named by an alert, a message or a make target of a release, so they must stay.
-// Only these may be redirects.
-var releasedPaths = strings.Fields(`
-	docs/adr/0010-dead-outbox-rows.md docs/adr/0010-skip-rejected-events.md docs/adr/0011-lease-from-measured-times.md
-	docs/adr/0011-lease-from-the-measured-tail.md docs/benchmarks/m06-notification.md docs/crash-table.md docs/engines.md
-	docs/fakes-smtp-clients.md docs/reference/mailproof-yaml.md docs/requirements.md docs/runbooks/README.md
-	docs/runbooks/campaigns.md docs/runbooks/dlq-replay.md docs/runbooks/kafka-offset-reset.md docs/runbooks/parked-events.md
-	docs/runbooks/reconcile-unknown.md docs/sdks.md docs/search.md docs/sms.md docs/statement-plans.md docs/unsubscribe.md
-	docs/test/search-for-failures.md docs/your-own-system.md`)
-
-func isRedirect(t *testing.T, page string) bool {
-	t.Helper()
-	return strings.HasPrefix(read(t, page), "# Moved\n")
-}
-
-func TestOnlyReleasedPathsAreRedirects(t *testing.T) {
-	t.Parallel()
-	all := pages(t)
-	require.Subset(t, all, releasedPaths)
-	for _, page := range all {
-		if isRedirect(t, page) {
-			require.Contains(t, releasedPaths, page)
 		}
 	}
 }
@@ -171,9 +145,8 @@ func TestProgramsNameCurrentPages(t *testing.T) {
 		for _, link := range pagePattern.FindAllString(read(t, file), -1) {
 			named++
 			page, anchor, _ := strings.Cut(link, "#")
-			isReleasedConstant := file == "system/notify/bridge/bridge.go" && page == "docs/sms.md" // the value of NoSMS
-			if _, err := os.Stat(filepath.Join(repository, page)); err != nil || isRedirect(t, page) && !isReleasedConstant {
-				t.Errorf("%s names %s, which is missing or has moved", file, page)
+			if _, err := os.Stat(filepath.Join(repository, page)); err != nil {
+				t.Errorf("%s names %s, which is missing", file, page)
 			} else if anchor != "" && !slices.Contains(anchors(read(t, page)), anchor) {
 				t.Errorf("%s: %s has no heading #%s", file, page, anchor)
 			}

@@ -51,10 +51,6 @@ type testFlags struct {
 
 func testCommand(binary string) *cobra.Command {
 	var f testFlags
-	var known strings.Builder
-	for _, fault := range apptest.Faults() {
-		fmt.Fprintf(&known, "  %-21s %s\n", fault.Name, fault.Text)
-	}
 	cmd := &cobra.Command{
 		Use:   "test [mailproof.yaml]",
 		Short: "What do your customers receive when your application breaks?",
@@ -76,8 +72,8 @@ The file needs only order. docs/reference/mailproof-yaml.md explains all fields.
   processes: {worker: ./shop worker}                      # started again when they end
   order: ./shop order $N $EMAIL                           # what one customer does
 
-Faults:
-` + known.String() + `
+docs/reference/faults.md lists the faults that --only and --skip take.
+
 Exit codes: 0 pass or skipped, 1 fail, 2 undecided or interrupted, 3 invalid, 4 harness
 error, 64 an invalid command line or file.`,
 		Example: `  mailproof init                        write mailproof.yaml for the application in this folder

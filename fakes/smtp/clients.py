@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Shows what real mail clients report after each fault: `make clients` writes docs/fakes-smtp-clients.md.
+"""Shows what real mail clients report after each fault: `make clients` writes docs/fakes/smtp-clients.md.
 
 For each fault and client, one email goes to the fake SMTP server, and the fault is injected once. The cell is what the client
 reported to its caller. It is bold if the ledger says otherwise.
@@ -190,7 +190,7 @@ def main():
             subprocess.run(["postfix", "-c", tmp / "postfix", "stop"], capture_output=True)
             fake.process.terminate()
             fake.process.wait()
-    subprocess.run(["go", "run", "./internal/docgen/measured", "docs/fakes-smtp-clients.md"], input="\n".join(table).encode(), check=True)
+    subprocess.run(["go", "run", "./internal/docgen/measured", "docs/fakes/smtp-clients.md"], input="\n".join(table).encode(), check=True)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-// Command enginetable writes the table of docs/engines.md to standard output. It reads the
+// Command enginetable writes the table of docs/test/engines.md to standard output. It reads the
 // results of "mailproof test", a folder for each engine in each of the given folders:
 //
 //	enginetable runs/engines/1 runs/engines/2
@@ -83,7 +83,7 @@ func run(folders []string) error {
 	fmt.Println(head + "\n" + line)
 	for _, engine := range slices.Sorted(maps.Keys(results)) {
 		name, careful := strings.CutSuffix(engine, "-careful")
-		row := fmt.Sprintf("| [%s](../examples/%s) |", name, name)
+		row := fmt.Sprintf("| [%s](../../examples/%s) |", name, name)
 		if careful {
 			row = fmt.Sprintf("| %s, `CAREFUL=1` |", name)
 		}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the providers' official SDKs into a temporary folder, and writes docs/sdks.md.
+# Installs the providers' official SDKs into a temporary folder, and writes docs/fakes/sdks.md.
 # Needs Go, Python with venv, Node and npm. The arguments go to sdktable.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -9,4 +9,4 @@ python3 -m venv "$dir/venv"
 "$dir/venv/bin/pip" install --quiet --disable-pip-version-check boto3 sendgrid twilio mailgun postmark-python
 npm install --prefix "$dir" --no-audit --no-fund --silent \
   @aws-sdk/client-ses @aws-sdk/client-sesv2 @sendgrid/mail twilio mailgun.js form-data postmark
-go run ./reports/sdktable -sdks "$dir" "$@" | go run ./internal/docgen/measured docs/sdks.md
+go run ./reports/sdktable -sdks "$dir" "$@" | go run ./internal/docgen/measured docs/fakes/sdks.md

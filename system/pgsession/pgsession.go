@@ -23,7 +23,7 @@ func AvoidReadOnly(c *pgconn.Config) {
 }
 
 // PreferIndexes adds these parameters. Every statement of the services finds its rows
-// by an index (docs/statement-plans.md).
+// by an index (docs/contributing/statement-plans.md).
 //
 // A session keeps the plan of a statement that it has run. One made while the table was
 // small reads the whole table, and goes on doing so when a campaign has brought 50,000 rows, until

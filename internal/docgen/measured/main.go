@@ -1,7 +1,7 @@
 // Command measured puts the tables on its standard input into the block "measured" of a page,
 // and names the commit that was measured, with its date:
 //
-//	go run ./internal/docgen/measured docs/engines.md < table.md
+//	go run ./internal/docgen/measured docs/test/engines.md < table.md
 package main
 
 import (

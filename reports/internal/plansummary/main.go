@@ -1,6 +1,6 @@
 // Command plansummary sums up the query plans that the tests of "make plans" saved, with a line for each package:
 //
-//	go run ./reports/internal/plansummary < plans.jsonl | go run ./internal/docgen/measured docs/statement-plans.md
+//	go run ./reports/internal/plansummary < plans.jsonl | go run ./internal/docgen/measured docs/contributing/statement-plans.md
 package main
 
 import (

@@ -2,7 +2,7 @@
 // file PLANS_OUT:
 //
 //	PLANS_OUT=plans.jsonl go test -run TestNoStatementScansTheTable ./system/...
-//	go run ./system/explaintest/explaintable plans.jsonl | go run ./internal/docgen/measured docs/statement-plans.md
+//	go run ./system/explaintest/explaintable plans.jsonl | go run ./internal/docgen/measured docs/contributing/statement-plans.md
 package main
 
 import (

@@ -211,7 +211,7 @@ func (b *Bridge) classify(records []*kgo.Record, now time.Time) batch {
 }
 
 // NoSMS is why an SMS is refused or parked.
-const NoSMS = "channel SMS is not set up: notifyd needs NOTIFYD_TWILIO_URL and its other Twilio settings (docs/sms.md)"
+const NoSMS = "channel SMS is not set up: notifyd needs NOTIFYD_TWILIO_URL and its other Twilio settings (docs/system/sms.md)"
 
 // addTicket adds a row for each channel that has a sender. No row holds the other channel's recipient.
 func (b *Bridge) addTicket(out *batch, r *kgo.Record, e contract.Event, now time.Time) error {
