@@ -37,6 +37,8 @@ type sandbox struct {
 	Backup bool
 	// Templates is a folder of templates, and From the sender; "" keeps the built-in ones.
 	Templates, From string
+	// FallbackLocale is the language of a customer without one that the templates have; "": English.
+	FallbackLocale string
 	// RequestEvents is the topic for the outcomes of requests; "" or "off": none.
 	RequestEvents string
 	// Out receives the progress, and then the instructions.
@@ -61,7 +63,7 @@ var sandboxDelays = []time.Duration{time.Second, 2 * time.Second, 4 * time.Secon
 
 // check rejects a configuration that would otherwise fail only after the infrastructure has started.
 func (c sandbox) check() error {
-	if _, err := mail.LoadTemplates(c.Templates); err != nil {
+	if _, err := mail.LoadTemplatesWithFallback(c.Templates, c.FallbackLocale); err != nil {
 		return fmt.Errorf("templates: %w", err)
 	}
 	if _, _, err := mail.ParseFrom(c.From); c.From != "" && err != nil {
@@ -95,6 +97,9 @@ func (c sandbox) mailSettings() (map[string]string, error) {
 	env, prefix := map[string]string{}, c.prefix()
 	if c.From != "" {
 		env[prefix+"MAIL_FROM"] = c.From
+	}
+	if c.FallbackLocale != "" {
+		env[prefix+"FALLBACK_LOCALE"] = c.FallbackLocale
 	}
 	var err error
 	if c.Templates != "" { // the service runs in another folder

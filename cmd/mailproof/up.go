@@ -35,6 +35,7 @@ does, and --resend runs the system on a fake of it, under idempotent or at-most-
 				cfg.Policy = idempotent
 			}
 			cfg.Templates = cmp.Or(cfg.Templates, os.Getenv(cfg.prefix()+"TEMPLATES"), os.Getenv("NOTIFYD_TEMPLATES"))
+			cfg.FallbackLocale = cmp.Or(os.Getenv(cfg.prefix()+"FALLBACK_LOCALE"), os.Getenv("NOTIFYD_FALLBACK_LOCALE"))
 			cfg.From = cmp.Or(os.Getenv(cfg.prefix()+"MAIL_FROM"), os.Getenv("NOTIFYD_MAIL_FROM"))
 			cfg.RequestEvents = os.Getenv(requestEventsVariable)
 			if err := cfg.check(); err != nil {

@@ -86,6 +86,17 @@ func requestOf(booking, recipient string) map[string]any {
 	return request
 }
 
+// orderOf is the request of an order's customer, who shortens a text as the ticket would: monolithd refuses a longer one.
+func orderOf(order, recipient string) map[string]any {
+	request := requestOf(order, recipient)
+	for _, field := range []string{"name", "event"} {
+		if text, _ := request[field].(string); shown(text) != inOneLine(text) {
+			request[field] = shown(text)
+		}
+	}
+	return request
+}
+
 // offers are the versions of a campaign's email: see [evidence.Version].
 func offers(campaign string) (all []offerData) {
 	names := []string{"", "Zoë Nguyễn", `Ann "&" <b>Söhne</b>`, "Bob", ""}

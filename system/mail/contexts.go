@@ -21,9 +21,12 @@ func (r rules) contextFuncs() map[string]any {
 		"atURLStart": r.allowScheme,
 		"inSrcset":   allowCID,
 
-		"refuse":            func(cause, value string) (string, error) { return value, r.flaw(cause) },
-		"refusePlaceholder": r.refusing(placeholder),
-		"refuseQuerySyntax": r.refusing(querySyntax),
+		"refuse":             func(cause, value string) (string, error) { return value, r.flaw(cause) },
+		"refusePlaceholder":  r.refusing(placeholder),
+		"refuseQuerySyntax":  r.refusing(querySyntax),
+		"refuseSchemeless":   r.refusing(schemeless),
+		"refuseEncodedTwice": r.refusing(encodedTwice),
+		"refuseDeadLink":     rules{}.refusing(placeholder), // never lenient
 	}
 }
 
@@ -44,8 +47,10 @@ func fitToContext(nodes *parse.ListNode, source string, actions map[parse.Pos]st
 	if showsLineEnds.MatchString(source) {
 		inText = "inPre"
 	}
+	links := linkFactsOf(nodes)
 	eachAction(nodes, "", func(n *parse.ActionNode, _ string) {
-		addFlawChecks(n, actions[n.Pos], source)
+		fitToPath(n, source)
+		addFlawChecks(n, actions[n.Pos], source, links)
 		insert := func(at int, name string) {
 			n.Pipe.Cmds = slices.Insert(n.Pipe.Cmds, at, callNode(n.Pos, name))
 		}

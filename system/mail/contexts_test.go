@@ -14,7 +14,7 @@ func TestLineBreaksBecomeTagsOnlyInText(t *testing.T) {
 		`<a href="{{printf "%s#top" .link}}">`:                        `<a href="https://x.test/?a=1&amp;t=abc#top">`,
 		`<img src="https://x.test{{.path}}?t={{.token}}">`:            `<img src="https://x.test/a?t=a%26b">`,
 		`<a href="mailto:?body={{.note}}">`:                           `<a href="mailto:?body=a%3cb%0ac">`,
-		`<a href="/?t={{urlquery .note}}">`:                           `<a href="/?t=a%3Cb%0Ac">`,
+		`<a href="https://x.test/?t={{urlquery .note}}">`:             `<a href="https://x.test/?t=a%3Cb%0Ac">`,
 		`<title>{{.note}}</title><img alt="{{.note}}">`:               "<title>a&lt;b\nc</title><img alt=\"a&lt;b\nc\">",
 		`<script type="application/ld+json">{{.note}}</script>`:       `<script type="application/ld+json">"a\u003cb\nc"</script>`,
 		`<a href="{{.blanks}}">`:                                      `<a href="https://x.test/a%20b">`,
@@ -23,7 +23,7 @@ func TestLineBreaksBecomeTagsOnlyInText(t *testing.T) {
 		`{{join .notes}}`:                                             "a&amp;<br>\nb, c",
 		`{{if not .note}}{{else}}{{range .notes}}{{.}}{{end}}{{end}}`: "a&amp;<br>\nbc",
 
-		`{{define "n"}}{{.note}}{{end}}{{template "n" .}}<a href="?{{template "n" .}}">`: "a&lt;b<br>\nc<a href=\"?a%3cb%0ac\">",
+		`{{define "n"}}{{.note}}{{end}}{{template "n" .}}<a href="https://x.test?{{template "n" .}}">`: "a&lt;b<br>\nc<a href=\"https://x.test?a%3cb%0ac\">",
 	} {
 		r := files{"reset.en.txt": textFile("s", "<{{.link}}>{{.path}}{{.blanks}}{{.token}}{{.note}}{{join .notes}}"), "reset.en.html": markup}.renderer(t)
 		got := content(t, r, reset(fields))

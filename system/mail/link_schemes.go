@@ -26,21 +26,11 @@ var (
 // readSchemes returns the schemes that a link in a field may have, beside those of html/template.
 func readSchemes(folder string) ([]string, error) {
 	schemes := []string{"tel", "sms", "webcal"}
-	if folder == "" {
-		return schemes, nil
-	}
-	path := filepath.Join(folder, schemesFile)
-	raw, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return schemes, nil
-	}
+	text, err := readBeside(folder, schemesFile)
 	if err != nil {
 		return nil, err
 	}
-	text, err := decodeText(raw)
-	if err != nil {
-		return nil, fmt.Errorf("%s:%w", path, err)
-	}
+	path := filepath.Join(folder, schemesFile)
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		scheme := strings.ToLower(strings.TrimRight(strings.TrimSpace(line), ":/"))
@@ -55,6 +45,26 @@ func readSchemes(folder string) ([]string, error) {
 		}
 	}
 	return schemes, nil
+}
+
+// readBeside returns the text of an optional file beside the templates.
+func readBeside(folder, name string) (string, error) {
+	if folder == "" {
+		return "", nil
+	}
+	path := filepath.Join(folder, name)
+	raw, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	text, err := decodeText(raw)
+	if err != nil {
+		return "", fmt.Errorf("%s:%w", path, err)
+	}
+	return text, nil
 }
 
 // allowScheme lets a link with an allowed scheme pass the filter of html/template, which still escapes it.

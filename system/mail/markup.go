@@ -24,10 +24,7 @@ func (r rules) parseMarkup(f templateFile, text *texttemplate.Template) (*htmlte
 	if text.Tree == nil || parse.IsEmptyTree(text.Root) {
 		return nil, fmt.Errorf("%s:1: shows nothing; write the HTML without a {{define}} around it, or remove the file", f.path)
 	}
-	trees := map[string]*parse.Tree{}
-	for _, t := range text.Templates() {
-		trees[t.Name()] = t.Tree
-	}
+	trees := treesOf(text)
 	for {
 		markup, err := r.escape(f, trees)
 		if err != nil {
@@ -50,11 +47,11 @@ func (r rules) parseMarkup(f templateFile, text *texttemplate.Template) (*htmlte
 func (r rules) escape(f templateFile, trees map[string]*parse.Tree) (*htmltemplate.Template, error) {
 	set := htmltemplate.New(f.path).Funcs(r.funcs()).Funcs(r.contextFuncs()).Option("missingkey=error")
 	if f.template == contract.TemplateTicketConfirmed {
-		set.Funcs(map[string]any{"print": fmt.Sprint}) // a ticket may show its list as {{html .Seats}}
+		set.Funcs(map[string]any{"print": fmt.Sprint, "printEncoded": fmt.Sprint}) // a ticket may show its list as {{html .Seats}}
 	}
 	for name, original := range trees {
 		tree := original.Copy()
-		f.guard(tree)
+		f.guard(tree, trees)
 		eachNode(tree.Root, maskMarkup)
 		eachNode(tree.Root, disarm("html"))
 		if _, err := set.AddParseTree(name, tree); err != nil {

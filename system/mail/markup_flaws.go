@@ -45,19 +45,28 @@ func actionNames(file *texttemplate.Template) map[parse.Pos]string {
 }
 
 // addFlawChecks follows each escaper that can spoil the value of an action with a check, whose error has its name.
-func addFlawChecks(n *parse.ActionNode, name, source string) {
+func addFlawChecks(n *parse.ActionNode, name, source string, links linkFacts) {
 	before := textBefore(n, source)
 	var commands []*parse.CommandNode
 	for _, command := range n.Pipe.Cmds {
 		commands = append(commands, command)
 		var check, cause string
 		switch escaper := command.Args[0].String(); {
+		case escaper == "_html_template_urlfilter":
+			check = "refuseDeadLink"
+			cause = placeholderCauses[escaper]
 		case placeholderCauses[escaper] != "":
 			check = "refusePlaceholder"
 			cause = placeholderCauses[escaper]
 		case escaper == "_html_template_urlnormalizer" && parameterName.MatchString(before):
 			check = "refuseQuerySyntax"
 			cause = "has &, + or #, which would change the link; end the action with | urlquery"
+		case escaper == "_html_template_urlnormalizer" && links.starts[n.Pos]:
+			check = "refuseSchemeless"
+			cause = "begins a link and " + noSchemeAdvice
+		case escaper == "_html_template_urlescaper" && links.printsEncoded(n):
+			check = "refuseEncodedTwice"
+			cause = "would be encoded twice; assign the variable without urlquery"
 		case escaper == "_html_template_htmlescaper" && strings.HasSuffix(before, "</"): // <{{.email}}> is meant as text
 			check = "refuse"
 			cause = "cannot be the name of a tag; choose between whole tags with if"

@@ -28,9 +28,17 @@ func TestValuesReachTheHTML(t *testing.T) {
 		{link, " SMS:123?body=a b", `<a href="SMS:123?body=a%20b">`},
 		{link, "webcal://shop.test/a.ics", `<a href="webcal://shop.test/a.ics">`},
 		{link, `myshop://reset?t="><b>`, `<a href="myshop://reset?t=%22%3e%3cb%3e">`},
-		{link + "{{.v}}", "/ZgotmplZ", `<a href="/ZgotmplZ">/ZgotmplZ`},
-		{`<a href="/?next={{.v}}">`, "tel:1&2", `<a href="/?next=tel%3a1%262">`},
-		{`<a href="{{"/?a"}}&t={{.v | urlquery}}">`, "a+b", `<a href="/?a&t=a%2Bb">`},
+		{link + "{{.v}}", "http://a/ZgotmplZ", `<a href="http://a/ZgotmplZ">http://a/ZgotmplZ`},
+		{link, "#top", `<a href="#top">`},
+		{`<a href="{{"https://a"}}{{if true}}{{.v}}{{end}}">`, "/b", `<a href="https://a/b">`},
+		{`<a href="{{.v}}://a">`, "https", `<a href="https://a">`},
+		{`<a href="http{{if .v}}s{{end}}://a">`, "1", `<a href="https://a">`},
+		{`<a href="https://a/{{.v | urlquery}}">`, "b c+", `<a href="https://a/b%20c%2B">`},
+		{`<a href="{{printf "https://a/?t=%s" (urlquery .v)}}">`, "b c+", `<a href="https://a/?t=b&#43;c%2B">`},
+		{`<a href="{{printf "%s?t=%s" .v "b"}}">`, "https://a/b+c", `<a href="https://a/b&#43;c?t=b">`},
+		{`{{$t := urlquery .v}}<a href="https://a/?t={{$t}}">`, "b", `<a href="https://a/?t=b">`},
+		{`<a href="https://a/?next={{.v}}">`, "tel:1&2", `<a href="https://a/?next=tel%3a1%262">`},
+		{`<a href="{{"https://a/?a"}}&t={{.v | urlquery}}">`, "a+b", `<a href="https://a/?a&t=a%2Bb">`},
 		{`{{define "a"}}{{template "b" .}}{{end}}{{define "b"}}{{.v}}{{end}}<a href="{{template "a" .}}">`, "tel:1", `<a href="tel:1">`},
 		{`{{.v | html}} {{$x := html .v}}{{$x}}`, "<\n", "&lt;<br>\n &lt;<br>\n"},
 		{`<script type="application/ld+json">"{{js .v}}"</script>`, "O'Hara", `<script type="application/ld+json">"O\u0027Hara"</script>`},
@@ -42,19 +50,22 @@ func TestValuesReachTheHTML(t *testing.T) {
 	}
 }
 
-func TestSpoiltValuesRefuseOnlyNewMessages(t *testing.T) {
+func TestSpoiltValuesRefuseNewMessages(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ markup, value, cause, stored string }{
-		{`<a href="{{.v}}">`, "other://reset", "link-schemes", "ZgotmplZ"},
-		{`<a href="{{.v}}">`, "javascript:x", "scheme", "ZgotmplZ"},
-		{`{{with .v}}<img src="{{.}}">{{end}}`, "data:image/png;base64,AA==", "scheme", "ZgotmplZ"},
-		{`{{define "u"}}{{.v}}{{end}}<a href="{{template "u" .}}">`, "other:x", "scheme", "ZgotmplZ"},
-		{`<p style="background:url('{{.v}}')">`, "other:x", "scheme", "ZgotmplZ"},
+		{`<a href="{{.v}}">`, "other://reset", "link-schemes", ""},
+		{`<a href="{{.v}}">`, "javascript:x", "scheme", ""},
+		{`{{with .v}}<img src="{{.}}">{{end}}`, "data:image/png;base64,AA==", "scheme", ""},
+		{`{{define "u"}}{{.v}}{{end}}<a href="{{template "u" .}}">`, "other:x", "scheme", ""},
+		{`<p style="background:url('{{.v}}')">`, "other:x", "scheme", ""},
+		{`<a href="{{.v}}">`, "www.shop.test/a", "no scheme", "www.shop.test/a"},
+		{`<a href='{{if false}}https://a{{else}}{{.v}}{{end}}'>`, "/a?b=c:d", "no scheme", "/a"},
+		{`<a href="{{.v}}">`, "", "no scheme", `href=""`},
 		{`<p style="color:{{.v}}">`, "rgb(0, 80, 160)", "CSS", "ZgotmplZ"},
 		{`<img srcset="{{.v}}">`, "/a.png 1x, /b.png 1.5x", "srcset", "ZgotmplZ"},
 		{`<td {{.v}}>`, "onclick", "attribute", "ZgotmplZ"},
 		{`<img alt={{.v}}>`, "", "quotes", "ZgotmplZ"},
-		{`<a href="{{"/?a"}}&amp;t={{ .v }}">`, "a#b", "urlquery", "t=a#b"},
+		{`<a href="{{"https://a/?a"}}&amp;t={{ .v }}">`, "a#b", "urlquery", "t=a#b"},
 		{`<{{.v}}>a</{{.v}}>`, "h1", "tag", "&lt;h1>"},
 	} {
 		folder := withHTML(c.markup)
@@ -65,7 +76,37 @@ func TestSpoiltValuesRefuseOnlyNewMessages(t *testing.T) {
 		refusal := `\.en\.html:1:\d+: \{\{.*\.v\}\} .*` + c.cause
 		assert.Regexp(t, refusal, r.Templates().CheckRequest(in), c)
 		assert.Regexp(t, refusal, r.Templates().CheckCampaign("news", contract.CampaignData{Fields: in.Fields}), c)
-		assert.Contains(t, content(t, r, in).HTML, c.stored, c)
+		stored, err := r.Content(in)
+		assert.Equal(t, c.stored == "", err != nil, c) // with a dead link, it is not sent
+		assert.Contains(t, stored.HTML, c.stored, c)
+	}
+}
+
+func TestAValueThatWouldSpoilAQueryIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, markup := range []string{
+		`<a href="{{printf "https://shop.test/?t=%s" .v}}">`,
+		`<a href="{{.v | printf "%s?a=1&t=%v" "https://shop.test/"}}">`,
+		`<a href="{{print "https://shop.test/?t=" .v}}">`,
+		`{{$t := urlquery .v}}<a href="https://shop.test/?t={{$t}}">`,
+	} {
+		templates := withHTML(markup).renderer(t).Templates()
+		assert.NoError(t, templates.CheckRequest(withValue("ab")), markup)
+		assert.Regexp(t, `reset\.en\.html:1:.*urlquery`, templates.CheckRequest(withValue("a+b")), markup)
+	}
+}
+
+func TestASpaceInThePathOfAPlainTextLink(t *testing.T) {
+	t.Parallel()
+	r := files{"reset.en.txt": textFile("s", "https://a/{{urlquery .v}}?q={{urlquery .v}}")}.renderer(t)
+	require.Equal(t, "https://a/b%20c?q=b+c", content(t, r, withValue("b c")).Text)
+}
+
+func TestAFixedLinkWithoutASchemeStopsTheStart(t *testing.T) {
+	t.Parallel()
+	for _, link := range []string{`"www.shop.test/a"`, `'/reset?t={{.v}}'`, `shop.test`, `"//shop.test"`, `"www.{{.v}}.test"`} {
+		_, err := mail.LoadTemplates(withHTML("<p>\n<A class=b\nHREF=" + link + ">").write(t))
+		assert.Regexp(t, `reset\.en\.html:3: the link .* has no scheme`, err, link)
 	}
 }
 
@@ -108,7 +149,7 @@ func TestOwnMarkupIsUnchanged(t *testing.T) {
 
 func TestTicketMayEscapeItsSeats(t *testing.T) {
 	t.Parallel()
-	r := files{"ticket-confirmed.en.html": "{{html .Seats}}"}.renderer(t)
+	r := files{"ticket-confirmed.en.txt": textFile("s", "b"), "ticket-confirmed.en.html": "{{html .Seats}}"}.renderer(t)
 	require.Equal(t, "A1, A2", content(t, r, rendering()).HTML)
 }
 
@@ -144,7 +185,8 @@ func TestEmailsAreTheSameWithEachGo(t *testing.T) {
 	t.Parallel()
 	const text = `é <b>&'\"\\\/ \u2028\u2029\u0085\ufeff \b\f\r\n\t\u0001\u007f \ud83d\ude00\ud800 \ufffd`
 	r := files{
-		"reset.en.txt": textFile("{{.v}}", "{{.v}} {{slice .v 0 1}} {{range .n}}{{.}} {{end}}\u2028\x7f\f"),
+		"reset.en.txt":          textFile("{{.v}}", "{{.v}} {{slice .v 0 1}} {{range .n}}{{.}} {{end}}\u2028\x7f\f"),
+		"provider-placeholders": "/?v=", // lets the link without a scheme pass, with which the expected value was made
 		"reset.en.html": `<a href="/?v={{.v}}" title="{{.v}}">{{.v}}</a>` +
 			`<script type="application/ld+json">[{{.v}}, "{{.v}}"]</script>`,
 	}.renderer(t)

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"mailproof/system/contract"
 )
@@ -28,7 +29,7 @@ type RendererConfig struct {
 	UnsubscribeURL string
 	Signer         LinkSigner // nil: the links to unsubscribe have no signature
 	Templates      *Templates // nil: the built-in ones
-	// Log gets a warning for each message that is rendered with a flaw, such as a dead link, for which
+	// Log gets a warning for each message that is rendered with a flaw, such as a spoilt style, for which
 	// [Templates.Check] refuses a new one. It may be nil.
 	Log *slog.Logger
 }
@@ -218,6 +219,24 @@ func checkKey(key string) error {
 	}
 	if plain, err := new(mime.WordDecoder).DecodeHeader(key); err != nil || plain != key {
 		return errors.New("dedupe key: a mail server would decode it (RFC 2047) and read another key")
+	}
+	return nil
+}
+
+// CheckTicket returns an error for the first field of a booking that its ticket would cut short. The error holds no
+// value of a field.
+func CheckTicket(d contract.EventData) error {
+	if len(d.Seats) > maxSeats {
+		return fmt.Errorf("seats must not be more than %d", maxSeats)
+	}
+	texts := [][2]string{{"name", d.Name}, {"event", d.Event}, {"amount", d.Amount}, {"currency", d.Currency}}
+	for _, seat := range d.Seats {
+		texts = append(texts, [2]string{"seats", seat})
+	}
+	for _, text := range texts {
+		if utf8.RuneCountInString(words(visible(text[1]))) > maxField {
+			return fmt.Errorf("%s must not be longer than %d characters", text[0], maxField)
+		}
 	}
 	return nil
 }

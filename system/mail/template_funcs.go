@@ -13,9 +13,12 @@ import (
 // rules decide what the functions of a template accept.
 type rules struct {
 	schemes []string // of links, beside those that html/template allows; in lower case
-	// lenient lets flaws pass. A flaw spoils a part of a message, such as one link. It refuses a new request, whose
-	// sender can correct it. A ticket or a stored row is better sent with the flaw than DEAD.
+	// lenient lets flaws pass. A flaw spoils a part of a message, such as a style. It refuses a new request, whose
+	// sender can correct it. A ticket or a stored row is better sent with the flaw than DEAD, but not with a link
+	// that reads ZgotmplZ.
 	lenient bool
+	// plusIsSpace is set for the values of urlquery: see [trustEncoded].
+	plusIsSpace bool
 }
 
 // flaw returns the cause as an error, or nil if the rules are lenient.
@@ -29,10 +32,13 @@ func (r rules) flaw(cause string) error {
 // funcs replaces each built-in function that can be wrong without an error. Go's own put "<no value>" and
 // "%!d(string=…)" into the email, cut a letter in two, and find "100" less than "95".
 func (r rules) funcs() map[string]any {
+	encoded := r
+	encoded.plusIsSpace = true
 	funcs := map[string]any{
 		"join": joinTexts, "optional": optionalField, "index": indexField, "printf": r.printf, guardFunc: asText,
-		"print": ofTexts(fmt.Sprint), "println": ofTexts(fmt.Sprintln), "len": length, "slice": r.slice,
+		"print": r.print, "println": ofTexts(fmt.Sprintln), "len": length, "slice": r.slice,
 		"html": ofTexts(htmltemplate.HTMLEscaper), "js": ofTexts(htmltemplate.JSEscaper), "urlquery": ofTexts(htmltemplate.URLQueryEscaper),
+		conditionFunc: asCondition, doubtFunc: r.refuseDoubt, "inPath": inPath, "printEncoded": encoded.print, "printfEncoded": encoded.printf,
 	}
 	for name, orders := range comparisons {
 		funcs[name] = func(a, b any) (bool, error) {
@@ -103,6 +109,9 @@ func (r rules) printf(format string, args ...any) (string, error) {
 	out := fmt.Sprintf(format, args...)
 	if numbers.numeric {
 		return out, r.flaw(mismatch)
+	}
+	if r.spoilsLink(format, args) {
+		return out, r.flaw(spoilsQuery)
 	}
 	return out, nil
 }

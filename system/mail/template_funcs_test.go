@@ -23,7 +23,7 @@ func TestFunctionsGiveWhatTheAuthorMeant(t *testing.T) {
 		{`{{lt .a "2026-10-01"}} {{lt .b "Bob"}}`, `{"a":"2026-09-30","b":"Ann"}`, "true true"},
 		{`{{lt .a .b}}`, `{"a":"2027-01-02T10:00:00+09:00","b":"2027-01-02T05:00:00Z"}`, "true"},
 		{`{{lt .a "10:00"}} {{lt .b "Row A"}}`, `{"a":"09:30","b":"Row 12"}`, "true true"},
-		{`{{.a}} {{eq .a "0"}} {{if .a}}true{{end}}`, `{"a":0.0}`, "0.0 false true"},
+		{`{{.a}} {{eq .a "0"}} {{if .a}}true{{else}}false{{end}}`, `{"a":0.0}`, "0.0 false false"},
 		{`{{slice .a 0 1}}. {{slice .a 1}} {{len .a}}`, `{"a":"Émile"}`, "É. mile 5"},
 		{`{{join (slice .a 1)}}`, `{"a":[1,2,3]}`, "2, 3"},
 		{`{{printf "Save %s%%! %03d" .a (len .a)}}`, `{"a":20}`, "Save 20%! 002"},

@@ -2,6 +2,7 @@ package mail
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"html"
 	"net/url"
@@ -12,10 +13,12 @@ import (
 )
 
 // A leftover is text that looks as if it were filled in, but is sent as it is: an action that a tool has encoded, or a
-// placeholder of another system. It is only a warning, because the text may be meant.
+// placeholder of another system. It makes its file invalid.
 
 const (
-	maxLeftovers = 20 // warnings for one file
+	maxLeftovers = 20 // that are named for one file
+	// declaredFile lists the placeholders that the provider fills in, one on each line. It lies beside the templates.
+	declaredFile = "provider-placeholders"
 	// notText stands for the bytes of a file that are not sent as they are.
 	notText = "\x00"
 )
@@ -53,30 +56,54 @@ var (
 	htmlComment = regexp.MustCompile(`(?is)<!--(\s*\[if\b)|<!--.*?-->`)
 )
 
-// Warnings names the text in the templates that looks like a placeholder, but is sent as it is: an action that was
-// percent-encoded or HTML-escaped, or the syntax of another system. Each warning begins with the file and the line.
-func (t *Templates) Warnings() []string {
-	if t == nil {
-		return nil
-	}
-	return slices.Concat(t.warnings, t.sms.Warnings())
-}
-
-// leftovers returns the warnings for a file that parses.
-func leftovers(f templateFile) (warnings []string) {
-	for i, line := range strings.Split(literalText(f), "\n") {
-		for _, problem := range leftoversInLine(line) {
-			warning := fmt.Sprintf("%s:%d: %s", f.path, i+1, problem)
-			if slices.Contains(warnings, warning) {
-				continue
-			}
-			if len(warnings) == maxLeftovers {
-				return append(warnings, fmt.Sprintf("%s:%d: further placeholders follow, which are not listed", f.path, i+1))
-			}
-			warnings = append(warnings, warning)
+// readDeclared returns the lines of [declaredFile], the longest first: one may be a part of another.
+func readDeclared(folder string) (declared []string, err error) {
+	text, err := readBeside(folder, declaredFile)
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && line != "#" && !strings.HasPrefix(line, "# ") {
+			declared = append(declared, line)
 		}
 	}
-	return warnings
+	slices.SortFunc(declared, func(a, b string) int { return len(b) - len(a) })
+	return declared, err
+}
+
+// checkLiteralText refuses the leftovers and the dead links of a file that parses.
+func checkLiteralText(f templateFile, declared []string) error {
+	text := literalText(f)
+	for _, placeholder := range declared {
+		text = strings.ReplaceAll(text, placeholder, blank(placeholder))
+	}
+	problems := leftovers(f, text)
+	if f.html {
+		problems = append(problems, linksWithoutScheme(f, text)...)
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(problems, "\n"))
+}
+
+func leftovers(f templateFile, text string) (problems []string) {
+	for i, line := range strings.Split(text, "\n") {
+		for _, leftover := range leftoversInLine(line) {
+			problem := fmt.Sprintf("%s:%d: %s", f.path, i+1, leftover)
+			if slices.Contains(problems, problem) {
+				continue
+			}
+			if len(problems) == maxLeftovers {
+				return append(problems, fmt.Sprintf("%s:%d: further placeholders follow, which are not listed", f.path, i+1))
+			}
+			problems = append(problems, problem)
+		}
+	}
+	return problems
+}
+
+// ifMeant ends the error about a leftover.
+func ifMeant(placeholder string) string {
+	return fmt.Sprintf("To send it as text, write {{%s}}. If your provider fills it in, add it as a line to the file %s beside the templates",
+		shown(placeholder), declaredFile)
 }
 
 // literalText is the source with [notText] in place of its actions and its HTML comments. It has the same lines.
@@ -116,11 +143,13 @@ func blank(text string) string {
 
 func leftoversInLine(line string) (problems []string) {
 	foreign := func(placeholder, system string) {
-		problems = append(problems, fmt.Sprintf("%s looks like a placeholder of %s, and is sent as it is; write a field as {{.name}}", shown(placeholder), system))
+		problems = append(problems, fmt.Sprintf("%s looks like a placeholder of %s, and would not be filled in; write a field as {{.name}}. %s",
+			shown(placeholder), system, ifMeant(placeholder)))
 	}
 	decoded := decodeTwice(line)
 	for _, action := range doubleBraces.FindAllString(decoded, -1) {
-		problems = append(problems, shown(action)+" is percent-encoded or HTML-escaped, as by a CSS inliner or an editor, so it is not filled in; write it with plain braces")
+		problems = append(problems, shown(action)+" is percent-encoded or HTML-escaped, as by a CSS inliner or an editor, so it would not be filled in; "+
+			"write it with plain braces. "+ifMeant(action))
 	}
 	decoded = doubleBraces.ReplaceAllString(decoded, notText)
 	for _, syntax := range foreignSyntaxes {

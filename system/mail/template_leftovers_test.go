@@ -10,19 +10,17 @@ import (
 	"mailproof/system/mail"
 )
 
-// warningsOf returns them without the name of the folder.
-func warningsOf(t *testing.T, f files) (warnings []string) {
+// problemsOf returns the lines of the error, without the name of the folder.
+func problemsOf(t *testing.T, f files) []string {
 	t.Helper()
 	dir := f.write(t)
-	templates, err := mail.LoadTemplates(dir)
-	require.NoError(t, err)
-	for _, warning := range templates.Warnings() {
-		warnings = append(warnings, strings.TrimPrefix(warning, dir+"/"))
+	if _, err := mail.LoadTemplates(dir); err != nil {
+		return strings.Split(strings.ReplaceAll(err.Error(), dir+"/", ""), "\n")
 	}
-	return warnings
+	return nil
 }
 
-func TestAnEncodedActionIsAWarning(t *testing.T) {
+func TestAnEncodedActionIsRefused(t *testing.T) {
 	for encoded, action := range map[string]string{
 		"%7B%7B.link%7D%7D": "{{.link}}", "%7b%7b.link%7d%7d": "{{.link}}", "%7B%7B%20.link%20%7D%7D": "{{ .link }}",
 		"https://shop.test/?t=%7B%7B.token%20%7C%20urlquery%7D%7D": "{{.token | urlquery}}", "%7B%7B-%20%24.link%7D%7D": "{{- $.link}}",
@@ -30,36 +28,36 @@ func TestAnEncodedActionIsAWarning(t *testing.T) {
 		"&#123;&#123;.link&#125;&#125;": "{{.link}}", "&#x7b;&#x7B;.link&#x7d;&#X7D;": "{{.link}}", "&lbrace;&lcub;.link&rcub;&rbrace;": "{{.link}}",
 		"&amp;#123;&amp;#123;.link&amp;#125;&amp;#125;": "{{.link}}", "{&#123;.link}}": "{{.link}}",
 	} {
-		warnings := warningsOf(t, withHTML("<p>{{.name -}}\n\n</p><a href=\""+encoded+"\">Go</a>"))
-		require.Len(t, warnings, 1, encoded)
-		require.Contains(t, warnings[0], fmt.Sprintf("reset.en.html:3: %q is percent-encoded or HTML-escaped", action))
+		problems := problemsOf(t, withHTML("<p>{{.name -}}\n\n</p><a href=\""+encoded+"\">Go</a>"))
+		require.Len(t, problems, 1, encoded)
+		require.Contains(t, problems[0], fmt.Sprintf("reset.en.html:3: %q is percent-encoded or HTML-escaped", action))
 	}
 }
 
-func TestAPlaceholderOfAnotherSystemIsAWarningInEachPart(t *testing.T) {
+func TestAPlaceholderOfAnotherSystemIsRefusedInEachPart(t *testing.T) {
 	for _, placeholder := range []string{
 		"*|FNAME|*", "*|IF:VIP|*", "{% if name %}", "{%- endif -%}", "{%endif%}", "{# note #}", "-firstName-", "-first_name-", "-name-",
 		"<%asm_group_unsubscribe_url%>", "<%= @user.name %>", "[%first_name%]", "%recipient.name%", "%unsubscribe_url%", "%ADDRESS%", "%%FirstName%%",
 		"${name}", "${ user.name }", "#{name}", "%{name}", "%(name)s", "{name}", "{$name}", "{0}", "[[data:firstname]]", "[firstname,fallback=you]",
 	} {
 		text := "Hi " + placeholder + ", welcome"
-		warnings := warningsOf(t, files{
+		problems := problemsOf(t, files{
 			"a.en.txt": textFile(text, "Text"), "b.en.txt": textFile("Subject", text), "b.en.html": "<p>\n" + text + "</p>", "b.en.sms": text,
 		})
 		for _, place := range []string{"a.en.txt:", "b.en.txt:", "b.en.html:2:", "b.en.sms:1:"} {
-			require.Regexp(t, "(?m)^"+place+`.* "\Q`+placeholder+`\E" looks like a placeholder of`, strings.Join(warnings, "\n"))
+			require.Regexp(t, "(?m)^"+place+`.* "\Q`+placeholder+`\E" looks like a placeholder of`, strings.Join(problems, "\n"))
 		}
 	}
 }
 
-func TestAPlaceholderInALinkIsAWarning(t *testing.T) {
+func TestAPlaceholderInALinkIsRefused(t *testing.T) {
 	for _, link := range []string{"*%7CUNSUB%7C*", "$%7Blink%7D", "%7B%%20url%20'reset'%20%%7D", "[unsubscribe]", "https://shop.test/reset/{token}", "-link-"} {
-		require.Len(t, warningsOf(t, withHTML(`<a href="`+link+`">Go</a>`)), 1, link)
+		require.Len(t, problemsOf(t, withHTML(`<a href="`+link+`">Go</a>`)), 1, link)
 	}
-	require.Len(t, warningsOf(t, withHTML(`<!--[if mso]><v:roundrect href="%7B%7B.link%7D%7D"></v:roundrect><![endif]-->`)), 1)
+	require.Len(t, problemsOf(t, withHTML(`<!--[if mso]><v:roundrect href="%7B%7B.link%7D%7D"></v:roundrect><![endif]-->`)), 1)
 }
 
-func TestOrdinaryTextIsNoWarning(t *testing.T) {
+func TestOrdinaryTextIsNoPlaceholder(t *testing.T) {
 	for _, page := range []string{
 		`<style>@media (max-width:600px){#a{width:100%}.b{margin:0 auto}}@keyframes k{0%{opacity:0}100%{opacity:1}}*|*{top:0}` +
 			`a[href$=".pdf"]{-webkit-text-size-adjust:100%;-ms-interpolation-mode:bicubic;--brand-color:#fff}u+#body a{color:inherit}p{}</style>`,
@@ -72,26 +70,31 @@ func TestOrdinaryTextIsNoWarning(t *testing.T) {
 		`<script type="application/ld+json">{"a":{"b":[["c"]]}}</script>`,
 		`<p>Write {{"${HOME}"}} or {{"{{.name}}"}}</p>`,
 	} {
-		require.Empty(t, warningsOf(t, withHTML(page)), page)
+		require.Empty(t, problemsOf(t, withHTML(page)), page)
 	}
-	builtIn, err := mail.LoadTemplates("")
-	require.NoError(t, err)
-	require.Empty(t, builtIn.Warnings())
 }
 
-func TestWarningsAreLimited(t *testing.T) {
-	require.Len(t, warningsOf(t, withHTML(strings.Repeat("*|FNAME|* ", 30))), 1)
-	require.Len(t, warningsOf(t, withHTML(strings.Repeat("*|FNAME|*\n", 3))), 3, "each line needs its own fix")
+func TestNamedPlaceholdersAreLimited(t *testing.T) {
+	require.Len(t, problemsOf(t, withHTML(strings.Repeat("*|FNAME|* ", 30))), 1)
+	require.Len(t, problemsOf(t, withHTML(strings.Repeat("*|FNAME|*\n", 3))), 3, "each line needs its own fix")
 	var page strings.Builder
 	for i := range 30 {
 		fmt.Fprintf(&page, "*|F%d|*\n", i)
 	}
-	warnings := warningsOf(t, withHTML(page.String()))
-	require.Len(t, warnings, 21)
-	require.Contains(t, warnings[20], "reset.en.html:21: further")
+	problems := problemsOf(t, withHTML(page.String()))
+	require.Len(t, problems, 21)
+	require.Contains(t, problems[20], "reset.en.html:21: further")
 }
 
-func TestATemplateWithAWarningRendersAsItIsWritten(t *testing.T) {
-	r := withHTML(`<a href="%7B%7B.link%7D%7D">*|FNAME|* {{.name}}</a>`).renderer(t)
-	require.Contains(t, content(t, r, reset(`{"name":"Ann"}`)).HTML, `<a href="%7B%7B.link%7D%7D">*|FNAME|* Ann</a>`)
+func TestTheErrorAboutAPlaceholderNamesTwoWaysThatWork(t *testing.T) {
+	folder := withHTML(`<a href="%unsubscribe_url%">*|FNAME|* {{.name}}</a>`)
+	problems := problemsOf(t, folder)
+	require.Len(t, problems, 2)
+	require.Contains(t, problems[0], `write {{"*|FNAME|*"}}`)
+	require.Contains(t, problems[1], "provider-placeholders")
+
+	folder["provider-placeholders"] = "# Mailgun\r\n%unsubscribe_url%\r\n"
+	require.Len(t, problemsOf(t, folder), 1)
+	folder["reset.en.html"] = `<a href="%unsubscribe_url%">{{"*|FNAME|*"}} {{.name}}</a>`
+	require.Equal(t, `<a href="%unsubscribe_url%">*|FNAME|* Ann</a>`, content(t, folder.renderer(t), reset(`{"name":"Ann"}`)).HTML)
 }

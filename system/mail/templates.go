@@ -14,8 +14,7 @@ import (
 	"mailproof/system/contract"
 )
 
-// defaultLocale is used for an email without a locale, or with one that has no
-// templates.
+// defaultLocale is the fallback locale unless another is named, and the last resort after that.
 const defaultLocale = "en"
 
 // Templates are the built-in templates and those of a folder. They do not change, and several
@@ -23,23 +22,28 @@ const defaultLocale = "en"
 type Templates struct {
 	byName map[string]map[string]*translation // by template, then by locale
 	sms    *Templates                         // nil in the templates of SMS themselves
-	// warnings are those of the files, in the order of their names.
-	warnings []string
+	// fallback is for a recipient without a locale, or with one that the template lacks.
+	fallback string
 }
 
 // builtIn cannot fail unless the program is built wrongly, and then [LoadTemplates] says why.
-var builtIn = sync.OnceValues(func() (*Templates, error) { return loadTemplates("") })
+var builtIn = sync.OnceValues(func() (*Templates, error) { return loadTemplates("", defaultLocale) })
 
-// LoadTemplates reads and checks the templates of a folder, and adds the built-in ones that it does
-// not replace. "" means no folder. The error names the mistake of each file, with its line.
-func LoadTemplates(folder string) (*Templates, error) {
-	if folder == "" {
+// LoadTemplates is [LoadTemplatesWithFallback] with English.
+func LoadTemplates(folder string) (*Templates, error) { return LoadTemplatesWithFallback(folder, "") }
+
+// LoadTemplatesWithFallback reads and checks the templates of a folder, and adds the built-in ones that it does
+// not replace. "" means no folder, and English as the fallback locale. The error names the mistake of each file,
+// with its line.
+func LoadTemplatesWithFallback(folder, locale string) (*Templates, error) {
+	fallback := cmp.Or(wantedTag(locale), defaultLocale)
+	if folder == "" && fallback == defaultLocale {
 		return builtIn()
 	}
-	return loadTemplates(folder)
+	return loadTemplates(folder, fallback)
 }
 
-func loadTemplates(folder string) (*Templates, error) {
+func loadTemplates(folder, fallback string) (*Templates, error) {
 	files, err := chooseFiles(folder)
 	if err != nil {
 		return nil, err
@@ -48,20 +52,24 @@ func loadTemplates(folder string) (*Templates, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Templates{byName: map[string]map[string]*translation{}}
-	t.sms = &Templates{byName: map[string]map[string]*translation{}}
+	declared, err := readDeclared(folder)
+	if err != nil {
+		return nil, err
+	}
+	t := &Templates{byName: map[string]map[string]*translation{}, fallback: fallback}
+	t.sms = &Templates{byName: map[string]map[string]*translation{}, fallback: fallback}
 	var problems []error
 	for _, f := range files {
 		if f.sms {
-			problems = append(problems, t.sms.add(f, schemes))
+			problems = append(problems, t.sms.add(f, schemes, declared))
 		} else {
-			problems = append(problems, t.add(f, schemes))
+			problems = append(problems, t.add(f, schemes, declared))
 		}
 	}
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(t.checkAll(), t.sms.checkAll()); err != nil {
+	if err := errors.Join(t.checkAll(), t.sms.checkAll(), t.checkTicketFallback(), t.sms.checkTicketFallback()); err != nil {
 		return nil, err
 	}
 	return t, nil
@@ -78,8 +86,25 @@ func (t *Templates) checkAll() error {
 	return errors.Join(problems...)
 }
 
-// chooseFiles lets a text file of the folder replace the built-in HTML too. Most readers see only
-// the HTML, and would not get the new words.
+// checkTicketFallback makes sure that a ticket can be rendered whatever its locale. The built-in SMS has English as
+// the last resort, and must not stop a shop that sends no SMS.
+func (t *Templates) checkTicketFallback() error {
+	const name = contract.TemplateTicketConfirmed
+	locales := slices.Sorted(maps.Keys(t.byName[name]))
+	isBuiltInSMS := t.ofSMS() && t.byName[name][locales[0]].files[0].builtIn
+	if isBuiltInSMS || closestLocale(locales, t.fallback) != "" {
+		return nil
+	}
+	extension := "txt"
+	if t.ofSMS() {
+		extension = "sms"
+	}
+	return fmt.Errorf("the ticket lacks the fallback locale %.40q, which a customer without one of its locales gets: "+
+		"add the file %s.%.40[1]s.%[3]s, or set FALLBACK_LOCALE to one of: %s", t.fallback, name, extension, strings.Join(locales, ", "))
+}
+
+// chooseFiles lets an email or an SMS of the folder replace the built-in one of its name in all locales. Otherwise
+// some readers would get the sample's words.
 func chooseFiles(folder string) ([]templateFile, error) {
 	embedded, err := fs.Sub(templateFiles, "templates")
 	if err != nil {
@@ -95,13 +120,13 @@ func chooseFiles(folder string) ([]templateFile, error) {
 	own, err := readTemplateFiles(os.DirFS(folder), folder)
 	for _, f := range own {
 		files = slices.DeleteFunc(files, func(b templateFile) bool {
-			return b.template == f.template && b.locale == f.locale && b.sms == f.sms && (b.html || !f.html)
+			return b.template == f.template && b.sms == f.sms
 		})
 	}
 	return append(files, own...), err
 }
 
-func (t *Templates) add(f templateFile, schemes []string) error {
+func (t *Templates) add(f templateFile, schemes, declared []string) error {
 	loose := func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "-")) }
 	for name := range t.byName {
 		if name != f.template && loose(name) == loose(f.template) {
@@ -116,8 +141,7 @@ func (t *Templates) add(f templateFile, schemes []string) error {
 	if err := locales[f.locale].parse(f); err != nil {
 		return err
 	}
-	t.warnings = append(t.warnings, leftovers(f)...)
-	return locales[f.locale].lenient.parse(f)
+	return errors.Join(checkLiteralText(f, declared), locales[f.locale].lenient.parse(f))
 }
 
 // checkAtStart finds what would make every email of a template fail. The fields of a ticket are
@@ -141,10 +165,14 @@ func checkAtStart(name string, tr *translation, campaign bool) error {
 			}
 		}
 	}
-	if _, err := tr.lenient.execute(fields); err != nil {
+	if _, err := tr.execute(fields); err != nil {
 		return err
 	}
-	if _, err := tr.lenient.execute(newView(Rendering{BookingID: "b1"}).ofTicket()); err != nil {
+	full.Name, full.Event = "Ann & Bob O'Neil", "Final: A & B (live)" // these can spoil a link or a style
+	if _, err := tr.execute(newView(Rendering{BookingID: "b1", Data: full}).ofTicket()); err != nil {
+		return fmt.Errorf("%w (for a booking with the name %q and the event %q)", err, full.Name, full.Event)
+	}
+	if _, err := tr.execute(newView(Rendering{BookingID: "b1"}).ofTicket()); err != nil {
 		return fmt.Errorf("%w (for a booking that has only its id)", err)
 	}
 	return nil
@@ -206,18 +234,30 @@ func (t *Templates) Fields(name string) (fields []string) {
 }
 
 // Locale returns the locale in which a reader gets a template: for "pt-BR" the first of pt-br, pt,
-// another pt-…, en, and the template's only locale; "" if it has none of them. ok is false if the
-// reader asked for another language than that.
+// another pt-…, the fallback locale, en, and the template's only locale; "" if it has none of them. ok is false if
+// the reader asked for another language than that.
 func (t *Templates) Locale(name, wanted string) (used string, ok bool) {
 	locales := t.Locales(name)
-	tag, _, _ := strings.Cut(localeTag(wanted), ".") // vi_VN.UTF-8
-	if used = closestLocale(locales, tag); used != "" {
+	if used = closestLocale(locales, wantedTag(wanted)); used != "" {
 		return used, true
 	}
-	if used = closestLocale(locales, defaultLocale); len(locales) == 1 {
+	if used = cmp.Or(closestLocale(locales, t.fallbackLocale()), closestLocale(locales, defaultLocale)); len(locales) == 1 {
 		used = locales[0]
 	}
 	return used, used != "" && localeTag(wanted) == ""
+}
+
+func (t *Templates) fallbackLocale() string {
+	if t == nil {
+		return defaultLocale
+	}
+	return t.fallback
+}
+
+// wantedTag also reads a locale of Unix, such as vi_VN.UTF-8.
+func wantedTag(locale string) string {
+	tag, _, _ := strings.Cut(localeTag(locale), ".")
+	return tag
 }
 
 func closestLocale(locales []string, tag string) string {
@@ -243,7 +283,7 @@ func (t *Templates) find(name, locale string) (*translation, error) {
 	}
 	used, _ := t.Locale(name, locale)
 	if used == "" {
-		return nil, fmt.Errorf("template %s has neither the locale %.40q nor %s; it has %s", name, locale, defaultLocale, strings.Join(t.Locales(name), ", "))
+		return nil, fmt.Errorf("template %s has neither the locale %.40q nor %s; it has %s", name, locale, t.fallbackLocale(), strings.Join(t.Locales(name), ", "))
 	}
 	return t.all()[name][used], nil
 }

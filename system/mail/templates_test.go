@@ -56,13 +56,13 @@ func content(t *testing.T, r *mail.Renderer, in mail.Rendering) mail.Content {
 func TestFieldsStayText(t *testing.T) {
 	t.Parallel()
 	r := files{"reset.en.txt": textFile("{{.note}}", "{{.note}}"), "reset.en.html": `<p>{{.note}}</p><a href="{{.link}}">`}.renderer(t)
-	m, err := r.Render(reset(`{"note":"<b>{{.link}}\r\nBcc: e@x.org","link":"javascript:x"}`))
+	m, err := r.Render(reset(`{"note":"<b>{{.link}}\r\nBcc: e@x.org","link":"http://x/\"><b>"}`))
 	require.NoError(t, err)
 	p := parse(t, m.Bytes)
 	require.Equal(t, "<b>{{.link}} Bcc: e@x.org", subject(t, p.header))
 	require.Empty(t, p.header.Get("Bcc")+p.header.Get("List-Unsubscribe"))
 	require.Equal(t, "<b>{{.link}}\r\nBcc: e@x.org", p.text)
-	require.Equal(t, "<p>&lt;b&gt;{{.link}}<br>\r\nBcc: e@x.org</p><a href=\"#ZgotmplZ\">", p.html)
+	require.Equal(t, "<p>&lt;b&gt;{{.link}}<br>\r\nBcc: e@x.org</p><a href=\"http://x/%22%3e%3cb%3e\">", p.html)
 }
 
 func TestHTMLForOutlookStays(t *testing.T) {

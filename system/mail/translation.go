@@ -63,17 +63,34 @@ func (tr *translation) parse(f templateFile) error {
 	parsed, err := inspect(text, entries)
 	parsed.builtIn = f.builtIn
 	tr.files = append(tr.files, parsed)
-	for _, t := range text.Templates() {
-		f.guard(t.Tree)
+	trees := treesOf(text)
+	for _, tree := range trees {
+		f.guard(tree, trees)
 	}
 	return err
 }
 
-// guard leaves out the files whose fields have known types.
-func (f templateFile) guard(tree *parse.Tree) {
-	if tree != nil && !f.builtIn && f.template != contract.TemplateTicketConfirmed {
+func treesOf(file *texttemplate.Template) map[string]*parse.Tree {
+	trees := map[string]*parse.Tree{}
+	for _, t := range file.Templates() {
+		trees[t.Name()] = t.Tree
+	}
+	return trees
+}
+
+// guard changes one of the trees of a file, unless that is built in.
+func (f templateFile) guard(tree *parse.Tree, trees map[string]*parse.Tree) {
+	if tree == nil || f.builtIn {
+		return
+	}
+	if f.template != contract.TemplateTicketConfirmed { // whose fields have known types
 		eachAction(tree.Root, "", guardAction)
 	}
+	if !f.html { // see [fitToContext]
+		eachNode(tree.Root, func(n *parse.ActionNode) { fitToPath(n, f.source) })
+	}
+	trustEncoded(tree.Root)
+	guardConditions(tree.Root, trees)
 }
 
 func checkTextFile(f templateFile, text *texttemplate.Template) error {

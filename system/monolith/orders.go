@@ -15,6 +15,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/internal/address"
 	"mailproof/system/internal/arrival"
+	"mailproof/system/mail"
 	"mailproof/system/notify/sweeper"
 	"mailproof/system/pgsession"
 )
@@ -98,6 +99,13 @@ func (s *Service) Place(ctx context.Context, id string, details contract.EventDa
 	// It does not end when the client disconnects, because the client could then not know whether the order was stored.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.StatementTimeout+timeoutGrace)
 	defer cancel()
+	if tooLong := mail.CheckTicket(details); tooLong != nil {
+		o, err = s.repeated(ctx, id, details) // an earlier release may have stored it, and then 400 would be untrue
+		if errors.Is(err, pgx.ErrNoRows) || errors.Is(err, ErrConflict) {
+			return Order{}, invalid(tooLong.Error())
+		}
+		return o, err
+	}
 	isNew, err := s.commitOrder(ctx, id, details)
 	if err != nil {
 		return Order{}, fmt.Errorf("place order %s: %w", id, err)

@@ -3,10 +3,12 @@ package monolith
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -134,6 +136,34 @@ func TestOrderWithAKnownIDChangesNothing(t *testing.T) {
 			require.Zero(t, wakeUps())
 		})
 	}
+}
+
+func TestAnOrderThatTheTicketWouldCutShortIsRefused(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, nil)
+	longest := strings.Repeat("é", 200)
+	for field, order := range map[string]contract.EventData{
+		"seats must not be more":   {Seats: make([]string, 101)},
+		"seats must not be longer": {Seats: []string{"A1", longest + "x"}},
+		"name":                     {Name: longest + "x"},
+		"event":                    {Event: longest + "x"},
+		"amount":                   {Amount: longest + "x"},
+	} {
+		order.Recipient = "ann@example.test"
+		_, err := s.Place(t.Context(), "o1", order)
+		refusal, ok := errors.AsType[*Error](err)
+		require.True(t, ok, err)
+		require.Equal(t, http.StatusBadRequest, refusal.Status)
+		require.ErrorContains(t, err, field)
+	}
+	order := contract.EventData{Recipient: "ann@example.test", Name: longest, Event: longest, Seats: slices.Repeat([]string{longest}, 100)}
+	_, err := s.Place(t.Context(), "o1", order)
+	require.NoError(t, err)
+
+	order.Seats = append(order.Seats, "A1")
+	s.exec(`UPDATE orders SET details = jsonb_insert(details, '{seats,100}', '"A1"')`)
+	_, err = s.Place(t.Context(), "o1", order)
+	require.NoError(t, err, "it repeats an order that an earlier release has stored")
 }
 
 func TestSimultaneousRepeatsStoreOneOrder(t *testing.T) {

@@ -25,10 +25,10 @@ func TestOwnTicketFromANamedSender(t *testing.T) {
 func TestTicketWithAFlawIsSentWithAWarning(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	markup := `<a href="{{printf "myshop://%s" .BookingID}}">Open</a>`
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "ticket-confirmed.en.html"), []byte(markup), 0o644))
-	s := startShop(t, map[string]string{"TEMPLATES": dir})
-	s.order("o1", "ann")
+	file := `{{define "subject"}}Danke{{end}}{{define "body"}}{{if .Name}}Wir kennen uns.{{end}} {{.BookingID}}{{end}}`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ticket-confirmed.de.txt"), []byte(file), 0o644))
+	s := startShop(t, map[string]string{"TEMPLATES": dir, "FALLBACK_LOCALE": "de"})
+	s.call("POST", "/orders", `{"id":"o1","recipient":"ann@example.test","name":"None","locale":"vi"}`)
 	s.awaitEmail("o1", "sent")
-	require.Regexp(t, `"WARN".*"ticket:o1".*\.BookingID.*scheme`, s.log.String())
+	require.Regexp(t, `"WARN".*"ticket:o1".*\.Name.*neither true nor false`, s.log.String())
 }

@@ -205,7 +205,6 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	defer s.close()
 	defer s.depth.Close()
 	defer s.sampler.close()
-	s.shared().WarnAbout(s.renderer.Templates())
 	webhooks, webhookAddr, err := s.webhooks(ctx)
 	if err != nil {
 		return err

@@ -9,8 +9,9 @@ import (
 func ownTemplates() map[string]string {
 	return map[string]string{
 		"seat.en.txt":     `{{define "subject"}}{{.title}}{{end}}{{define "body"}}{{(.shop).city}} {{index .seats 1}}{{end}}`,
-		"seat.en.html":    `<a href="/find?q={{urlquery .title}}">{{html .title}}</a>`,
+		"seat.en.html":    `<a href="https://shop.example.test/find?q={{urlquery .title}}">{{html .title}}</a>`,
 		"note.en.txt":     body(`{{.text}}{{with optional . "n"}}{{printf "%d" .}}{{end}}`),
+		"bill.en.txt":     body(`{{if .due}}overdue{{else}}paid{{end}}`),
 		"hello.pt-PT.txt": body("Olá"),
 		"hello.de.txt":    body("Hallo"),
 		"long.en.sms":     "{{.text}}",
@@ -31,6 +32,8 @@ func (p *Person) previewOwn(ctx context.Context) {
 		{[]string{"seat", "--data", "[1]"}, refused(0, "JSON object")},
 		{[]string{"note", "--data", `{"text":""}`}, refused(0, "body is empty")},
 		{[]string{"note", "--data", `{"text":"x","n":1}`}, refused(0, "format")},
+		{[]string{"bill", "--data", `{"due":0.00}`}, done("paid")},
+		{[]string{"bill", "--data", `{"due":"no"}`}, refused(0, "due", "eq")},
 		{[]string{"hello", "--locale", "PT_br"}, done("Olá")},
 		{[]string{"hello", "--locale", "fr"}, refused(0, "fr", "de")},
 		{[]string{"hello", "--channel", "sms"}, refused(0, "hello", "SMS")},

@@ -155,7 +155,7 @@ func (p *Person) wrongBookings(ctx context.Context) {
 	if !p.pipeline() {
 		path = "/orders"
 	}
-	all := []wrongField{{"id", "no id!", "id"}, {"recipient", nil, "recipient"}, {"seats", true, "seats"}}
+	all := []wrongField{{"id", "no id!", "id"}, {"recipient", nil, "recipient"}, {"seats", true, "seats"}, {"seats", make([]string, 101), "seats"}}
 	if p.pipeline() {
 		all = append(all, wrongField{"channels", []string{"FAX"}, "channels"}, wrongField{"channels", []string{"SMS"}, "phone"})
 	}

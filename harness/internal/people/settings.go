@@ -81,6 +81,8 @@ func wrongTemplates() []wrongTemplate {
 		{"h.en.txt", body("x") + `{{define "resend-note"}}{{.code}}{{end}}`},
 		{"i.en.txt", body(`{{template "footer" .}}`)},
 		{"j.en.txt", body(`{{template "footer"}}`) + `{{define "footer"}}{{.shop}}{{end}}`},
+		{"k.en.txt", body("Dear *|FNAME|*")},
+		{"good.en.html", `<a href="www.shop.example.test">x</a>`},
 		{"good.EN.txt", body("x")},
 		{"good.en.html", `<a href="{{.link}}`},
 		{"good.en.html", `{{define "body"}}<p>x</p>{{end}}`},

@@ -101,7 +101,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 		}{receipt, req.Report}))
 	}
 	if req.DryRun {
-		templates, err := mail.LoadTemplates(os.Getenv(config.Prefix + "TEMPLATES"))
+		templates, err := mail.LoadTemplatesWithFallback(os.Getenv(config.Prefix+"TEMPLATES"), os.Getenv(config.Prefix+"FALLBACK_LOCALE"))
 		if err != nil {
 			return fmt.Errorf(config.Prefix+"TEMPLATES: %w", err)
 		}

@@ -22,20 +22,18 @@ func previewCommand(out io.Writer) *cobra.Command {
 	var p preview
 	cmd := &cobra.Command{
 		Use: "preview [TEMPLATE]", Short: "Check the templates, and list them or show one email or SMS; sends nothing", Args: cobra.MaximumNArgs(1),
-		Long: "It needs no server and no setting. It uses NOTIFYD_TEMPLATES, NOTIFYD_MAIL_FROM and NOTIFYD_UNSUBSCRIBE_URL if\n" +
-			"they are set. The data is a booking for ticket-confirmed, the \"data\" of one recipient for a campaign's template,\n" +
+		Long: "It needs no server and no setting. It uses NOTIFYD_TEMPLATES, NOTIFYD_FALLBACK_LOCALE, NOTIFYD_MAIL_FROM and\n" +
+			"NOTIFYD_UNSUBSCRIBE_URL if they are set.\n" +
+			"The data is a booking for ticket-confirmed, the \"data\" of one recipient for a campaign's template,\n" +
 			"and the fields themselves for any other.",
 		Example: `  notifyd preview --templates emails
   notifyd preview reset --templates emails --data '{"code":"004217"}'
   notifyd preview reset --templates emails --channel sms --data '{"code":"004217"}'
   notifyd preview ticket-confirmed --locale vi --data booking.json --format html > ticket.html`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			templates, err := mail.LoadTemplates(cmp.Or(p.folder, os.Getenv(config.Prefix+"TEMPLATES")))
+			templates, err := mail.LoadTemplatesWithFallback(cmp.Or(p.folder, os.Getenv(config.Prefix+"TEMPLATES")), os.Getenv(config.Prefix+"FALLBACK_LOCALE"))
 			if err != nil {
 				return err
-			}
-			for _, warning := range templates.Warnings() {
-				cmd.PrintErrln("warning:", warning)
 			}
 			text := listTemplates(templates, "") + listTemplates(templates.SMS(), " (SMS)")
 			if len(args) == 1 {

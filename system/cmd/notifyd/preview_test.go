@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
@@ -22,19 +21,26 @@ func TestPreviewNeedsNoSetting(t *testing.T) {
 	require.Contains(t, out, "Xin chào &lt;An&gt;")
 }
 
-func TestPreviewWarnsOfAnEncodedLink(t *testing.T) {
+func TestPreviewRefusesAnEncodedLink(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "reset.en.txt"), []byte(`{{define "subject"}}Reset{{end}}{{define "body"}}Text{{end}}`), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "reset.en.html"), []byte("\n"+`<a href="%7B%7B.link%7D%7D">Go</a>`), 0o644))
 	for _, args := range [][]string{{"preview", "--templates", dir}, {"preview", "reset", "--templates", dir}} {
-		var out, warnings bytes.Buffer
-		cmd := command(&out)
-		cmd.SetErr(&warnings)
-		cmd.SetArgs(args)
-		require.NoError(t, cmd.ExecuteContext(t.Context()))
-		require.Contains(t, warnings.String(), "warning: "+filepath.Join(dir, "reset.en.html")+":2: ")
-		require.NotContains(t, out.String(), "warning")
+		_, err := run(t, args...)
+		require.ErrorContains(t, err, filepath.Join(dir, "reset.en.html")+":2: ")
 	}
+}
+
+func TestPreviewUsesTheFallbackLocale(t *testing.T) {
+	dir := t.TempDir()
+	const ticket = `{{define "subject"}}Ihre Bestellung{{end}}{{define "body"}}Danke.{{end}}`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ticket-confirmed.de.txt"), []byte(ticket), 0o644))
+	_, err := run(t, "preview", "ticket-confirmed", "--templates", dir)
+	require.ErrorContains(t, err, "FALLBACK_LOCALE")
+	t.Setenv("NOTIFYD_FALLBACK_LOCALE", "de")
+	out, err := run(t, "preview", "ticket-confirmed", "--templates", dir)
+	require.NoError(t, err)
+	require.Contains(t, out, "Ihre Bestellung")
 }
 
 func TestPreviewOfAnSMS(t *testing.T) {

@@ -66,18 +66,11 @@ func (s Settings) CheckLogins(ctx context.Context, out io.Writer, further ...fai
 
 // LoadTemplates reads the built-in templates and the operator's own.
 func (s Settings) LoadTemplates() (*mail.Templates, error) {
-	templates, err := mail.LoadTemplates(s.Templates)
+	templates, err := mail.LoadTemplatesWithFallback(s.Templates, s.FallbackLocale)
 	if err != nil {
 		return nil, fmt.Errorf("%sTEMPLATES: %w", s.prefix(), err)
 	}
 	return templates, nil
-}
-
-// WarnAbout logs the warnings of the templates. A service does that at its start; an operator's command does not.
-func (p Process) WarnAbout(templates *mail.Templates) {
-	for _, warning := range templates.Warnings() {
-		p.Log.Warn("template has a placeholder that is not filled in", "problem", warning)
-	}
 }
 
 // Render returns the function that makes an email's bytes from its row.

@@ -40,8 +40,9 @@ type Settings struct {
 	SupportToken string `env:"SUPPORT_TOKEN" secret:"all" doc:"token that can only read the page /support/; needs HTTP_TOKEN"`
 	WebhookAddr  string `env:"WEBHOOK_ADDR" notifyd.envDefault:"127.0.0.1:0" notifyd.doc:"the only address that the internet must reach: unsubscribe links, bounce emails, and the webhooks of the providers" monolithd.doc:"the only address that the internet must reach: bounce emails, and the webhooks of SES, SendGrid, Postmark and Mailgun; empty: none"`
 
-	MailFrom  string `env:"MAIL_FROM" notifyd.envDefault:"tickets@example.test" monolithd.envDefault:"orders@example.test" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
-	Templates string `env:"TEMPLATES" doc:"folder of your own templates, read at the start; a file with the name of a built-in one replaces it; empty: the built-in ones"`
+	MailFrom       string `env:"MAIL_FROM" notifyd.envDefault:"tickets@example.test" monolithd.envDefault:"orders@example.test" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
+	Templates      string `env:"TEMPLATES" doc:"folder of your own templates, read at the start; an email or SMS with the name of a built-in one replaces it in all locales; empty: the built-in ones"`
+	FallbackLocale string `env:"FALLBACK_LOCALE" envDefault:"en" doc:"language for a recipient without a locale, or with one that the template lacks; the ticket must have it"`
 
 	Transport    string `env:"TRANSPORT" envDefault:"smtp" doc:"smtp, or resend for Resend's HTTP API; emails stored for one are not sent over the other: drain before changing it"`
 	ResendURL    string `env:"RESEND_URL" envDefault:"https://api.resend.com" secret:"url" doc:"the API, without /emails"`

@@ -1,0 +1,161 @@
+package mail
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template/parse"
+)
+
+// An email has no address of its own, so a link without a scheme leads nowhere.
+
+const noSchemeAdvice = "has no scheme, so it leads nowhere in an email; begin it with https://"
+
+var (
+	// fixedLink has the text with which a link of an HTML file begins, and then [notText] if an action follows.
+	fixedLink = regexp.MustCompile(`(?i)<(?:a|area|v:\w+)\s(?:[^<>]*\s)?href\s*=\s*["']?\s*([^"'\s>\x00]+\x00?)`)
+	// goodStart is a scheme, the beginning of one, or a place in the email.
+	goodStart = regexp.MustCompile(`^(#|[A-Za-z][A-Za-z0-9+.-]*(:|&#58;)|[A-Za-z]+\x00)`)
+	// schemeless is for a value that has passed the filter of html/template.
+	schemeless = regexp.MustCompile(`^$|^[^:#/]*/|^[^:#]+(#|$)`)
+	hrefOpens  = regexp.MustCompile(`(?i)\shref\s*=\s*["']?\s*$`)
+	// queryParameter ends the text before a value in a query.
+	queryParameter = regexp.MustCompile(`[?&][\w.-]+=$`)
+	// pathSegment ends the text before a value in a path.
+	pathSegment  = regexp.MustCompile(`/[^\s"'?#=&<>{}]*$`)
+	encodedTwice = regexp.MustCompile(`%25|%2b`)
+)
+
+// linksWithoutScheme checks the links that begin in the [literalText] of an HTML file.
+func linksWithoutScheme(f templateFile, text string) (problems []string) {
+	for _, at := range fixedLink.FindAllStringSubmatchIndex(text, -1) {
+		if link := text[at[2]:at[3]]; !goodStart.MatchString(link) && len(leftoversInLine(`href="`+link)) == 0 {
+			problems = append(problems, fmt.Sprintf("%s:%d: the link %s %s", f.path, 1+strings.Count(text[:at[2]], "\n"), shown(link), noSchemeAdvice))
+		}
+	}
+	return problems
+}
+
+// findLinkStarts notes each action whose value begins a link. atStart says whether the list itself does, and the
+// result whether what follows it does.
+func findLinkStarts(nodes *parse.ListNode, atStart bool, starts map[parse.Pos]bool) bool {
+	if nodes == nil {
+		return atStart
+	}
+	branch := func(n parse.BranchNode) bool {
+		afterList := findLinkStarts(n.List, atStart, starts)
+		return findLinkStarts(n.ElseList, atStart, starts) && afterList
+	}
+	for i, node := range nodes.Nodes {
+		switch n := node.(type) {
+		case *parse.TextNode:
+			atStart = hrefOpens.Match(n.Text)
+		case *parse.IfNode:
+			atStart = branch(n.BranchNode)
+		case *parse.WithNode:
+			atStart = branch(n.BranchNode)
+		case *parse.RangeNode:
+			atStart = false
+			branch(n.BranchNode)
+		case *parse.TemplateNode:
+			atStart = false
+		case *parse.ActionNode:
+			if len(n.Pipe.Decl) == 0 {
+				isScheme := i+1 < len(nodes.Nodes) && strings.HasPrefix(nodes.Nodes[i+1].String(), ":")
+				starts[n.Pos] = atStart && !isScheme
+				atStart = false
+			}
+		}
+	}
+	return atStart
+}
+
+// encodedVariables returns the variables that are assigned the result of urlquery.
+func encodedVariables(nodes *parse.ListNode) (names []string) {
+	eachNode(nodes, func(pipe *parse.PipeNode) {
+		if len(pipe.Decl) > 0 && pipe.Cmds[len(pipe.Cmds)-1].Args[0].String() == "urlquery" {
+			names = append(names, pipe.Decl[0].String())
+		}
+	})
+	return names
+}
+
+// linkFacts are what [addFlawChecks] needs to know about the links of a tree.
+type linkFacts struct {
+	starts  map[parse.Pos]bool
+	encoded []string
+}
+
+func linkFactsOf(nodes *parse.ListNode) linkFacts {
+	facts := linkFacts{starts: map[parse.Pos]bool{}, encoded: encodedVariables(nodes)}
+	findLinkStarts(nodes, false, facts.starts)
+	return facts
+}
+
+func (l linkFacts) printsEncoded(n *parse.ActionNode) bool {
+	return slices.Contains(l.encoded, n.Pipe.Cmds[0].String())
+}
+
+// inPath writes a space as %20. The + of urlquery is one only in a query.
+func inPath(encoded string) string { return strings.ReplaceAll(encoded, "+", "%20") }
+
+// fitToPath follows the urlquery of an action in a path with [inPath]. An HTML file must be escaped already.
+func fitToPath(n *parse.ActionNode, source string) {
+	at := slices.IndexFunc(n.Pipe.Cmds, func(c *parse.CommandNode) bool { return c.Args[0].String() == "urlquery" })
+	if at >= 0 && len(n.Pipe.Decl) == 0 && pathSegment.MatchString(textBefore(n, source)) {
+		n.Pipe.Cmds = slices.Insert(n.Pipe.Cmds, at+1, callNode(n.Pos, "inPath"))
+	}
+}
+
+// trustEncoded lets print and printf take + for a space in each pipeline that uses the result of urlquery.
+func trustEncoded(root *parse.ListNode) {
+	encoded := append(encodedVariables(root), "urlquery")
+	eachNode(root, func(pipe *parse.PipeNode) {
+		encodes := false
+		eachNode(pipe, func(c *parse.CommandNode) {
+			encodes = encodes || slices.ContainsFunc(c.Args, func(arg parse.Node) bool { return slices.Contains(encoded, arg.String()) })
+		})
+		for _, command := range pipe.Cmds {
+			function, isCall := command.Args[0].(*parse.IdentifierNode)
+			if encodes && isCall && slices.Contains([]string{"print", "printf"}, function.Ident) {
+				function.Ident += "Encoded"
+			}
+		}
+	})
+}
+
+const spoilsQuery = "a value in the query of a link has &, + or #, which would change the link; pass it through urlquery"
+
+// print finds a value that spoils the link which it is joined to.
+func (r rules) print(args ...any) (string, error) {
+	out, err := ofTexts(fmt.Sprint)(args...)
+	for i := 1; i < len(args) && err == nil; i++ {
+		if queryParameter.MatchString(fmt.Sprint(args[i-1])) && r.isUnencoded(args[i]) {
+			err = r.flaw(spoilsQuery)
+		}
+	}
+	return out, err
+}
+
+func (r rules) isUnencoded(value any) bool {
+	text, _ := value.(string)
+	if r.plusIsSpace {
+		text = inPath(text)
+	}
+	return querySyntax.MatchString(text)
+}
+
+// spoilsLink reports that printf puts an unencoded value into a query. The format must fit its values.
+func (r rules) spoilsLink(format string, args []any) bool {
+	marked := slices.Clone(args)
+	for i, arg := range args {
+		if r.isUnencoded(arg) {
+			marked[i] = notText
+		} else if _, isText := arg.(string); isText {
+			marked[i] = "x"
+		}
+	}
+	pieces := strings.Split(fmt.Sprintf(format, marked...), notText)
+	return slices.ContainsFunc(pieces[:len(pieces)-1], queryParameter.MatchString)
+}
