@@ -63,6 +63,8 @@ type ApplicationFault struct {
 	OrdersFailed int `json:"orders_failed"` // their emails may arrive or not
 	// OrdersHung are those of them that mailproof had to kill, although they had no reason to wait.
 	OrdersHung int `json:"orders_hung,omitempty"`
+	// HandedOver emails have not arrived, and the application had a good reason to hand them to an operator.
+	HandedOver int `json:"handed_over,omitempty"`
 	// Unusable emails arrived, but the command open failed for each copy.
 	Unusable int `json:"unusable,omitempty"`
 	// Others are emails of another kind, such as an error notice to an administrator. They are no finding.
@@ -263,6 +265,9 @@ func (f ApplicationFault) Said() string {
 	}
 	said := fmt.Sprintf("%d of %d emails arrived, %d missing, %d late, %d unavoidable and %d avoidable duplicates",
 		f.Arrived, f.Expected, f.Lost, f.Late, f.Unavoidable, f.Avoidable)
+	if f.HandedOver > 0 {
+		said += fmt.Sprintf(", %d handed over", f.HandedOver)
+	}
 	if f.Unexpected > 0 {
 		said += fmt.Sprintf(", %d unexpected", f.Unexpected)
 	}

@@ -95,7 +95,7 @@ func (f ApplicationFault) AdviceLines() (lines []string) {
 }
 
 // absent counts the emails that have not arrived. Late also counts those that arrived after within.
-func (f ApplicationFault) absent() int { return min(f.Lost+f.Late, f.Expected-f.Arrived) }
+func (f ApplicationFault) absent() int { return min(f.Lost+f.Late, f.Expected-f.Arrived-f.HandedOver) }
 
 // Rest counts the emails that the first timeline of the example does not stand for, "" if there are none.
 func (found ApplicationFinding) Rest() string {
@@ -262,6 +262,7 @@ func (f ApplicationFault) Counts() string {
 	}
 	absent := fmt.Sprintf("of %d not arrived", f.Expected)
 	add(f.absent(), absent, absent)
+	add(f.HandedOver, "handed over", "handed over")
 	add(f.Unexpected, "unexpected email", "unexpected emails")
 	add(f.Unusable, "unusable email", "unusable emails")
 	add(f.Avoidable, "avoidable duplicate", "avoidable duplicates")

@@ -34,8 +34,12 @@ func applicationMarkdown(a Application) ([]byte, error) {
 			fmt.Fprintf(&b, "| %s | %s | | | | | | |\n", cellCode(f.Name), shout(f.Verdict))
 			continue
 		}
-		fmt.Fprintf(&b, "| %s | %s | %d of %d | %d | %d | %d | %d | %d |\n",
-			cellCode(f.Name), strong(strings.ToUpper(f.Outcome()), f.Verdict != verify.Pass), f.Arrived, f.Expected, f.Lost, f.Late, f.Unexpected, f.Avoidable, f.Unavoidable)
+		arrived := fmt.Sprintf("%d of %d", f.Arrived, f.Expected)
+		if f.HandedOver > 0 {
+			arrived += fmt.Sprintf(", %d handed over", f.HandedOver)
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %d | %d | %d | %d | %d |\n",
+			cellCode(f.Name), strong(strings.ToUpper(f.Outcome()), f.Verdict != verify.Pass), arrived, f.Lost, f.Late, f.Unexpected, f.Avoidable, f.Unavoidable)
 	}
 	for _, table := range a.CrashTables() {
 		table.markdown(&b)

@@ -78,6 +78,9 @@ func (s *testScreen) done(f reports.ApplicationFault) {
 	if f.OrdersHung > 0 {
 		failed += fmt.Sprintf("  hung orders: %d", f.OrdersHung)
 	}
+	if f.HandedOver > 0 {
+		failed += fmt.Sprintf("  handed over: %d", f.HandedOver)
+	}
 	if f.Unusable > 0 {
 		failed += fmt.Sprintf("  unusable: %d", f.Unusable)
 	}

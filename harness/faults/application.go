@@ -44,6 +44,8 @@ type Application struct {
 
 	// NoBacklog is true if orders cannot make emails wait behind the one that a kill or an outage hits.
 	NoBacklog bool
+	// RejectsData is true if the next dead address is accepted at RCPT, and its email rejected after the final dot.
+	RejectsData bool
 	// LastEmail is true if such a fault hits for the second time: no order may follow.
 	LastEmail bool
 

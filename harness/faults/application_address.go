@@ -26,21 +26,44 @@ func badAddress(s Site, p Params) Outage {
 	if len(chosen) == 0 {
 		chosen = customers[before : before+1]
 	}
-	if a.NextCustomer != nil { // one of many in a row
-		return arm(s, p, after(0, reject.To(literal(a.NextCustomer()))), nil)
+	if a.NextCustomer == nil {
+		return refuseAddresses(s, p, reject, chosen, rejected)
 	}
+	// It is one of many in a row. The reply to the final dot is for all recipients, so it needs an email with only one.
+	if a.RejectsData && !a.HTTP && len(a.OneOfSeveral) == 0 {
+		reject = script.On(smtp.StageDot, script.Reply).Code(552)
+	}
+	return arm(s, p, after(0, reject.To(literal(a.NextCustomer()))), nil)
+}
+
+// deferredAddress gives the third customer 450 until it is cleaned up. A mistyped domain or a full mailbox can get it for hours.
+func deferredAddress(s Site, p Params) Outage {
+	customers := s.Application.customers()
+	if len(customers) < 2 {
+		return Outage{Unavailable: Inapplicable("all emails go to one address")}
+	}
+	chosen := customers[min(2, (len(customers)-1)/3)]
+	postpone := script.On(smtp.StageRcpt, script.Reply).Code(450)
+	return refuseAddresses(s, p, postpone, []string{chosen}, func(addresses ...string) Witness {
+		return Witness{Text: addresses[0] + " got 450 while other emails were missing", Count: 1, Deferred: addresses[0]}
+	})
+}
+
+// refuseAddresses applies reject to each attempt for the chosen recipients of a usual run, until it is cleaned up.
+func refuseAddresses(s Site, p Params, reject script.Builder, chosen []string, witness func(addresses ...string) Witness) Outage {
+	a := s.Application
 	var rules []script.Rule
 	if a.SameCustomers {
 		for _, address := range chosen {
 			rules = append(rules, reject.To(literal(address)).Rule())
 		}
 		return arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
-			return rejected(chosen...), r.until(ctx, r.Wait, r.applied)
+			return witness(chosen...), r.until(ctx, r.Wait, r.applied)
 		})
 	}
 	// The address is known only when it comes, so there is only one. Its first attempt is held until the rule
 	// for the later ones stands.
-	before = slices.Index(customers, chosen[0])
+	before := slices.Index(a.customers(), chosen[0])
 	stage := a.over(reject, script.On(resendapi.StageRequest, script.Accept)).Rule().Action.Stage
 	if !a.singly() {
 		before = 0
@@ -57,7 +80,7 @@ func badAddress(s Site, p Params) Outage {
 			return Witness{}, err
 		}
 		defer r.server().Release(hold.ID)
-		return rejected(hold.Recipient), r.add(reject.To(literal(hold.Recipient)).Rule())
+		return witness(hold.Recipient), r.add(reject.To(literal(hold.Recipient)).Rule())
 	})
 }
 

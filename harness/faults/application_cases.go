@@ -75,6 +75,9 @@ type Case struct {
 	// It was broken From To; instants of the ledger.
 	From int64 `json:"from,omitempty"`
 	To   int64 `json:"to,omitempty"`
+	// Recorded is an instant by which the emails of its customer had arrived, and their sender had taken each step that
+	// follows them. It is 0 if that was not seen.
+	Recorded int64 `json:"recorded,omitempty"`
 	// Sends is true if it affected the process that sends emails.
 	Sends bool `json:"sends,omitempty"`
 	// Backlog is true for a step of a worker during a workload: any email that was not sent yet may have been in progress.
@@ -445,11 +448,39 @@ func (w *stepWatch) try(ctx context.Context, t *trap) (c Case, stuck bool, err e
 	// The steps of two orders cannot be told apart, so none of them shows that both are complete.
 	w.within(ctx, afterwards-settling, func() bool { return !t.overtakes && served() && w.complete(t) })
 	sleep.For(ctx, settling)
+	if !t.overtakes && served() && w.hasRecorded(email) {
+		c.Recorded = evidence.Now()
+	}
 	if t.way == StepSlow && t.instead == nil && w.commitsOrder(t.target) {
 		c.NotOvertaken = missed
 		c.Reader = w.readerOf(t.Step, max(t.from, t.overtakerEnded))
 	}
 	return c, !w.recovered(ctx), t.err
+}
+
+// hasRecorded reports whether the sender has steps after its last email, and has taken each since a customer's last copy.
+func (w *stepWatch) hasRecorded(customer string) (has bool) {
+	var sent int64
+	for _, row := range w.Ledger() {
+		if row.Stored && strings.EqualFold(row.Recipient, customer) {
+			sent = max(sent, row.StoredAt)
+		}
+	}
+	w.locked(func() {
+		for _, s := range slices.Backward(w.breaks.Steps) {
+			if s.Service == TheMailServer {
+				return
+			}
+			if !w.isSender(s.Process) {
+				continue
+			}
+			has = slices.ContainsFunc(w.seen, func(seen sighting) bool { return seen.call == s.call && seen.at > sent })
+			if !has {
+				return
+			}
+		}
+	})
+	return has
 }
 
 func (w *stepWatch) hasTaken(t *trap) (is bool) {

@@ -17,6 +17,7 @@ const refusedFor = 8 * time.Second
 
 // disconnected ends three connections, each in another way, because clients handle a reply, an end of file and a reset
 // on different paths. Nothing is stored yet, so even a sender that prefers a loss to a duplicate must try again.
+// Over SMTP, two further connections break after the 250, which must not make the sender try again.
 func disconnected(s Site, p Params) Outage {
 	return arm(s, p, s.Application.disconnectRules(), nil)
 }
@@ -33,6 +34,8 @@ func (a *Application) disconnectRules() []script.Rule {
 		script.On(smtp.StageMail, script.Reply).Code(421).Times(1).Rule(),
 		script.On(smtp.StageRcpt, script.Drop).Times(1).Rule(),
 		script.On(smtp.StageRcpt, script.Reset).Times(1).Rule(),
+		script.On(smtp.StageReplied, script.Drop).Times(1).Rule(),
+		script.On(smtp.StageQuit, script.Drop).Times(1).Rule(),
 	}
 }
 

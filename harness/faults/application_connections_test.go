@@ -12,7 +12,7 @@ import (
 	"mailproof/harness/targets/application"
 )
 
-func TestDisconnectedEndsThreeConnectionsInThreeWays(t *testing.T) {
+func TestDisconnectedEndsConnectionsBeforeTheDataAndAfterThe250(t *testing.T) {
 	server := smtp.New(t)
 	site := Site{Application: &Application{System: &application.System{SMTP: server}}}
 	outage := disconnected(site, Params{ID: "disconnected"})
@@ -24,6 +24,9 @@ func TestDisconnectedEndsThreeConnectionsInThreeWays(t *testing.T) {
 	require.ErrorIs(t, send(), io.EOF)
 	require.ErrorIs(t, send(), syscall.ECONNRESET)
 	require.Zero(t, server.Totals().Stored)
+	require.Error(t, send(), "QUIT meets a closed connection")
+	require.ErrorIs(t, send(), io.EOF, "QUIT gets no reply")
+	require.EqualValues(t, 2, server.Totals().Stored)
 	require.NoError(t, send())
-	require.Equal(t, 3, outage.Later().Count)
+	require.Equal(t, 5, outage.Later().Count)
 }

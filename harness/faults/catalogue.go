@@ -71,15 +71,27 @@ var catalogue = []Kind{
 			script.On(smtp.StageDot, script.Reply).Code(451), script.On(resendapi.StageReserved, script.Reply).Code(500)),
 	},
 	{
-		Name: "bad-address", Text: "the mail server always rejects one address with 550 (APIs: 422), or up to three if orders have several recipients, and then, if possible, 25 or more in a row; the other emails must arrive",
+		Name: "bad-address", Text: "the mail server always rejects one address with 550 (APIs: 422), or up to three if orders have several recipients, and then, if possible, 25 or more in a row, the first with 552 after the final dot; the other emails must arrive",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer).Excusing(ev.RejectedAddress), Used: InApplications, Advice: Advice{goOn, NoteEach}, Make: onEachChannel(badAddress),
+	},
+	{
+		Name: "deferred-address", Text: "the mail server rejects one address with 450 until the other emails have arrived (only SMTP)",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{retryLater, NoteEach}, Make: overSMTP(deferredAddress),
+	},
+	{
+		Name: AccountRejected, Text: fmt.Sprintf("the mail server rejects the account for %s at the login (535), and for as long at MAIL (550 5.4.5) (only SMTP)", accountRejectedFor),
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, NoteEach}, Make: overSMTP(accountRejected),
+	},
+	{
+		Name: "refused-at-each-stage", Text: "the mail server fails once at the greeting (421), at STARTTLS and the login (454), at DATA (451), and after the final dot, where it hangs up without storing the email (only SMTP)",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{keepAndRetry, NoteEach}, Make: overSMTP(refusedAtEachStage),
 	},
 	{
 		Name: "rate-limited", Text: fmt.Sprintf("after at most half of the emails, the mail server is at its rate limit for %s: 450 (APIs: their throttle)", limitedFor),
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InApplications, Advice: Advice{slowDown, NoteEach}, Make: onEachChannel(rateLimited),
 	},
 	{
-		Name: "disconnected", Text: "the mail server ends up to three connections before the email's data: with a 421 (APIs: silently), silently, and with a reset",
+		Name: "disconnected", Text: "the mail server ends up to three connections before the email's data: with a 421 (APIs: silently), silently, and with a reset; over SMTP also one after the 250, and one at QUIT",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InApplications, Advice: Advice{reconnect, onlyTheUnanswered},
 		Make: onEachChannel(disconnected),
 		Once: answered("the mail server closes the connection", 0, script.On(smtp.StageMail, script.Reply).Code(421), script.On(resendapi.StageHeaders, script.Drop)),
@@ -108,7 +120,7 @@ var catalogue = []Kind{
 		Once: atTime(AtTime, refusedFor/2, refuseOnce),
 	},
 	{
-		Name: "long-outage", Text: "the mail server resets connections (APIs: 503) while the fake clock moves on by 4 h, or by the outage that the file sets",
+		Name: "long-outage", Text: "the mail server resets connections (APIs: 503) while the fake clock moves on by the outage that the file sets, or else by 1 h, which all emails must survive, and by 4 h",
 		Harm: ev.Breaking(ev.Down, ev.MailServer), Used: InApplications, Advice: Advice{retryForHours, NoteEach}, Make: allServersAway,
 	},
 	{

@@ -76,6 +76,8 @@ type Witness struct {
 	Early int
 	// Rejected are the addresses that the mail server refuses permanently: see [evidence.RejectedAddress].
 	Rejected []string
+	// Deferred is an address that gets 450 until the fault is cleaned up.
+	Deferred string
 	// Silence is set if a connection still waits for an answer: see [evidence.WaitingEmail].
 	Silence *Silence
 	// Note is a sentence about what the fault had to leave untested.

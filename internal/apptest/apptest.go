@@ -12,8 +12,8 @@
 //     the result says so.
 //   - After a long fault of a service, a retry must work too, if it does in rejected-once.
 //   - A missing email is awaited for all of within, counted from the end of the fault.
-//   - A duplicate is called unavoidable only if the sender could not know that the email had
-//     arrived, and the mail server removes no duplicates.
+//   - A duplicate is called unavoidable only if the reply to a copy, its sender or the record of that send was lost,
+//     or the sender was paused or kept waiting, and if the mail server removes no duplicates.
 //   - A finding that moving the clock may have caused counts only if a second run has it too, or
 //     if only the first run has a loss: see [facts.Model.DuplicateAfterStep] and [facts.Model.LateByStep].
 //   - What mailproof had to kill, to repeat or to leave out is in the result: as a finding, a note, or as not tested.
@@ -122,6 +122,7 @@ type tester struct {
 	backoff  time.Duration // see [record.Record.Backoff]
 	// ordersLackClock is true if order does not get the fake clock in a long outage: see [tester.runAroundClash].
 	ordersLackClock bool
+	gaveUpBefore    bool // see [record.Outage.GaveUpBefore]
 	// For the message about a run that shows nothing.
 	printed string   // by expect, the last time
 	said    []string // what was seen at the mail server, and what each process said last
@@ -188,6 +189,9 @@ func (t *tester) runToVerdict(ctx context.Context, f *Fault) (*facts.Record, err
 		run = t.runAroundClash
 	}
 	r, err := run(ctx, f, hurried)
+	if err == nil {
+		r, err = t.tryRequiredOutage(ctx, f, r)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -212,18 +216,24 @@ func (t *tester) runToVerdict(ctx context.Context, f *Fault) (*facts.Record, err
 	return r, nil
 }
 
-// repeat runs a fault again, patiently. It returns the run that counts, and leaves its logs in the fault's folder.
+// repeat runs a fault again, patiently.
 func (t *tester) repeat(ctx context.Context, f *Fault, first *facts.Record, how manner) (*facts.Record, error) {
+	run := func() (*facts.Record, error) { return t.runInSupply(ctx, f, how) }
+	return t.runAgain(f, first, run, func(second *facts.Record) *facts.Record { return judge.Counting(t.model, first, second) })
+}
+
+// runAgain returns the one of two runs that counts, and leaves its logs in the fault's folder.
+func (t *tester) runAgain(f *Fault, first *facts.Record, run func() (*facts.Record, error), counting func(second *facts.Record) *facts.Record) (*facts.Record, error) {
 	dir := filepath.Join(t.Dir, f.folder())
 	aside := dir + ".first"
 	if err := errors.Join(putAside(aside), os.Rename(dir, aside)); err != nil {
 		return nil, ofHarness(err)
 	}
-	second, err := t.runInSupply(ctx, f, how)
+	second, err := run()
 	if err != nil {
 		return nil, err
 	}
-	r := judge.Counting(t.model, first, second)
+	r := counting(second)
 	r.Seconds = first.Seconds + second.Seconds
 	if r == first {
 		err = errors.Join(putAside(dir), os.Rename(aside, dir))
@@ -368,11 +378,12 @@ type trial struct {
 // effect is what a fault tells about itself. It sets all of it before it reports its end;
 // witness also when it is removed.
 type effect struct {
-	witness string
-	remark  string // see [faults.Witness.Note]
-	skipped error  // why it was not injected: [faults.Skipped] or [faults.Inapplicable]
-	excused []string
-	silence *record.Silence
+	witness  string
+	remark   string // see [faults.Witness.Note]
+	skipped  error  // why it was not injected: [faults.Skipped] or [faults.Inapplicable]
+	excused  []string
+	deferred string // see [faults.Witness.Deferred]
+	silence  *record.Silence
 }
 
 // update changes the record.
@@ -432,11 +443,14 @@ func (t *trial) contentOf(a row, raw []byte) record.Content {
 }
 
 // missing counts the emails that have not arrived, also those that are not ordered yet, unless they wait for the fault's end.
-func (t *trial) missing() int {
+func (t *trial) missing() int { return t.missingBut() }
+
+// missingBut is [trial.missing] without the emails of some recipients.
+func (t *trial) missingBut(recipients ...string) int {
 	r := t.snapshot()
-	r.Excused = t.run.excused
+	r.Excused = slices.Concat(t.run.excused, recipients)
 	if r.OrdersBy(t.recovery.heldBack) == 0 {
-		r.Excused = append(slices.Clone(r.Excused), t.recovery.heldBack)
+		r.Excused = append(r.Excused, t.recovery.heldBack)
 	}
 	return t.tester.model.CountMissing(r)
 }

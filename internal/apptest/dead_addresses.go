@@ -115,6 +115,7 @@ func (t *trial) addDeadAddresses(ctx context.Context, f *Fault) error {
 			began = time.Now()
 		case orderDead:
 			address := file.Address(p.customer)
+			site.Application.RejectsData = p.result.Count == 0
 			err := f.kind.Outage(site, faults.Params{ID: address}).Prepare(ctx) // its rules end with the system
 			if err != nil {
 				return err

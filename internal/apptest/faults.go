@@ -156,6 +156,9 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 		for i, recipient := range w.Rejected {
 			w.Rejected[i] = t.Customer(recipient)
 		}
+		if w.Deferred != "" {
+			w.Deferred = strings.ToLower(t.Customer(w.Deferred))
+		}
 		done <- t.run.note(f.kind.Harm, w, err)
 	}()
 	return func() {
@@ -176,6 +179,7 @@ func (e *effect) note(harm evidence.Harm, w faults.Witness, err error) error {
 		return nil
 	}
 	e.witness, e.remark = w.Text, w.Note
+	e.deferred = w.Deferred
 	if harm.MayExcuse(evidence.RejectedAddress) {
 		e.excused = w.Rejected
 	}

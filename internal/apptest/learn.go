@@ -344,6 +344,7 @@ func settingsOf(f application.File) record.Settings {
 		Allow: f.Allow, Quiet: f.Quiet, Within: f.Within, WithinWritten: f.WithinWritten, Open: f.Open != "",
 		Order: f.Order != "", Expect: f.Expect != "", Pending: f.Pending != "", SameEmail: f.SameEmail != "",
 		Processes: len(f.Processes) > 0 || f.Compose != "", Grace: f.Grace, Outage: f.Outage, FailedOrderIsVoid: f.FailedOrderIsVoid,
+		LimitsQueuedTwice: true,
 	}
 	s.OnlyDatabases = len(f.Services) > 0 && len(facts.Filter(f.Services, isDatabase)) == len(f.Services)
 	for _, p := range f.Processes {

@@ -43,7 +43,11 @@ func (t *trial) order(ctx context.Context, f *Fault, ended <-chan error, lift fu
 	if t.recover(ctx, lift); occasions[f.Name] != nil {
 		return context.Cause(ctx)
 	}
+	t.endDeferralLater(ctx, lift)
 	if err := t.retryFailed(ctx); err != nil {
+		return err
+	}
+	if err := t.returnAfterSteps(ctx); err != nil {
 		return err
 	}
 	if err := t.hitLastEmail(ctx, f); err != nil {
@@ -148,6 +152,7 @@ func (t *trial) placeOrders(ctx context.Context) error {
 	}
 	placed, ended := t.desk.takeOver(ctx)
 	defer ended()
+	t.keepOrdersForReturns(placed)
 	t.recovery.next = max(placed, t.recovery.usual) + 1
 	for n, failed := placed+1, false; n <= t.recovery.usual; n++ {
 		if t.tester.File.Address(n) == t.recovery.heldBack {

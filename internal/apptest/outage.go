@@ -16,8 +16,35 @@ import (
 	"mailproof/internal/sleep"
 )
 
-// defaultOutage is for a file that sets none.
-const defaultOutage = 4 * time.Hour
+// If the file sets no outage, all emails must survive requiredOutage, and a loss in defaultOutage is a note.
+const (
+	requiredOutage = time.Hour
+	defaultOutage  = 4 * time.Hour
+)
+
+// tryRequiredOutage follows the run of [defaultOutage], whose steps are too coarse to show when the application gives
+// up. It returns the run of [requiredOutage] if that loses an email, and otherwise the first one.
+func (t *tester) tryRequiredOutage(ctx context.Context, f *Fault, first *facts.Record) (*facts.Record, error) {
+	if first.LongOutage == nil || first.LongOutage.Required {
+		return first, nil
+	}
+	gaveUp := judge.GaveUpInOutage(t.model, first)
+	skippedRetries := t.model.Read(first).FeltOutage() && first.LongOutage.Rounds > noteRetries
+	if !gaveUp && !skippedRetries {
+		return first, nil
+	}
+	t.Progress("runs again, with an outage of " + judge.About(requiredOutage))
+	strict := *t
+	strict.model = t.model.WithOutage(requiredOutage)
+	strict.gaveUpBefore = gaveUp
+	run := func() (*facts.Record, error) { return strict.runAroundClash(ctx, f, hurried) }
+	return t.runAgain(f, first, run, func(second *facts.Record) *facts.Record {
+		if judge.GaveUpInOutage(t.model, second) {
+			return second
+		}
+		return first
+	})
+}
 
 // runAroundClash runs [facts.LongOutage]. No other run gives libfaketime to order, so none has shown whether the two
 // work together. After a clash the run begins again, and customers order only while both clocks agree.
@@ -42,7 +69,7 @@ func (t *tester) runAroundClash(ctx context.Context, f *Fault, how manner) (*fac
 // recipient are those of one order. Others order before it for their reminders, at its end, and after it.
 func (t *trial) runOutage(ctx context.Context, f *Fault) error {
 	m, first := t.tester.model, t.tester.File.Address(1)
-	o := &record.Outage{Length: cmp.Or(m.Outage, defaultOutage)}
+	o := &record.Outage{Length: cmp.Or(m.Outage, defaultOutage), Required: m.Outage != 0, GaveUpBefore: t.tester.gaveUpBefore}
 	t.update(func(r *facts.Record) { r.Began = evidence.Now() })
 	if len(m.RemindersWithin(first, o.Length)) > 0 && t.orderNext(ctx) && t.await(ctx, m.Within, t.undisturbed) {
 		o.Reminded = first

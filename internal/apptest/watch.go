@@ -32,7 +32,7 @@ func (t *trial) settle(ctx context.Context) error {
 		totals  any
 		asked   int64 // when the application was last asked
 		watched int64 // since when the activity of the processes is noted
-		failed  error // how pending did the last time: the process that it asks may have been killed
+		failed  error // how the commands did the last time: the process that they ask may have been killed
 	)
 	for sleep.For(ctx, glance) {
 		if now := [2]any{t.SMTP.Totals(), t.Resend.Totals()}; totals != now || seen.Busy {
@@ -130,7 +130,13 @@ func (t *trial) ask(ctx context.Context, news bool) error {
 			}
 		}
 	}
-	if t.tester.File.Pending == "" || t.snapshot().Swept > 0 {
+	if t.snapshot().Swept > 0 {
+		return nil
+	}
+	if err := t.readHandedOver(ctx); err != nil {
+		return err
+	}
+	if t.tester.File.Pending == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.tester.File.Within)
@@ -144,6 +150,22 @@ func (t *trial) ask(ctx context.Context, news bool) error {
 		return fmt.Errorf("pending printed %q, not a number", out)
 	}
 	t.update(func(r *facts.Record) { r.Pending = &left })
+	return nil
+}
+
+// readHandedOver asks the application which emails it has handed to an operator.
+func (t *trial) readHandedOver(ctx context.Context) error {
+	file := t.tester.File
+	if file.HandedOver == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, file.Within)
+	defer cancel()
+	out, err := t.LoggedOutput(ctx, "handed-over", file.HandedOver)
+	if err != nil {
+		return fmt.Errorf("handed-over: %w", err)
+	}
+	t.update(func(r *facts.Record) { r.HandedOver = ofCustomers(linesOf(out), file) })
 	return nil
 }
 

@@ -164,7 +164,8 @@ var cases = []testCase{
 	{file: "retry-budget/breaker", verdict: verify.Pass, says: "25 dead addresses in a row were tried", faults: []string{"bad-address: pass"}},
 	{file: "retry-budget", verdict: verify.Fail, says: " 4 attempts in at most", faults: []string{"long-outage: fail lost=1"}},
 	{file: "retry-budget", fixed: true, verdict: verify.Pass, says: "survives an outage of 4 h", faults: []string{"long-outage: pass"}},
-	{file: "retry-budget/no-outage", verdict: verify.Pass, says: " 4 attempts in at most", faults: []string{"long-outage: pass"}},
+	{file: "retry-budget/no-outage", verdict: verify.Fail, says: "In an outage of 1 h", faults: []string{"long-outage: fail lost=1"}},
+	{file: "retry-budget/two-hours", verdict: verify.Pass, says: "To make that a failure, set outage", faults: []string{"long-outage: pass"}},
 	{file: "retry-budget/reminder", verdict: verify.Fail, says: "drops reminders", faults: []string{"long-outage: fail lost=1"}},
 	{file: "retry-budget/sleeps", verdict: verify.SkippedRun, says: "nothing shows that the retries follow", faults: []string{"long-outage: skipped"}},
 	{file: "reminder-window-missed", verdict: verify.Fail, says: "gives-up-in-outage", faults: []string{"long-outage: fail lost=1"}},
@@ -267,6 +268,23 @@ var cases = []testCase{
 	{file: "one-transaction-for-all-recipients", fixed: true, verdict: verify.Pass, faults: []string{"rejected-once: pass"}},
 	{file: "own-write-taken-for-another", verdict: verify.Fail, says: "finds its own first write", faults: []string{"step-reply-lost: fail lost=1" + excused}},
 	{file: "own-write-taken-for-another", fixed: true, verdict: verify.Pass, faults: []string{"step-reply-lost: pass" + excused}},
+	{file: "job-queues-a-job", verdict: verify.Fail, says: "Queue the email and finish the job in one transaction", faults: []string{
+		`killed-after-step: fail avoidable=\d` + excused,
+	}},
+	{file: "job-queues-a-job", fixed: true, verdict: verify.Pass, faults: []string{"killed-after-step: pass" + excused, "step-fails: pass" + excused}},
+	{file: "job-queues-a-job/gate", verdict: verify.Fail, says: "has left a mark or a lock behind", faults: []string{`step-fails: fail lost=\d` + excused}},
+	{file: "deferred-address-blocks", verdict: verify.Fail, says: "Postpone only that email", faults: []string{`deferred-address: fail lost=\d+`}},
+	{file: "deferred-address-blocks/login", verdict: verify.Fail, says: "it is about the account", faults: []string{`account-rejected: fail lost=\d+`}},
+	{file: "deferred-address-blocks", fixed: true, verdict: verify.Pass, faults: []string{
+		"deferred-address: pass", "account-rejected: pass", "refused-at-each-stage: pass",
+	}},
+	{file: "dialogue", verdict: verify.Pass, says: "Handed to an operator", faults: []string{
+		`killed-before-storing: pass handed-over=\d`, "refused-at-each-stage: pass handed-over=1", `bad-address: pass handed-over=\d+`, "disconnected: pass",
+	}},
+	{file: "dialogue/silent", verdict: verify.Fail, says: "job-not-recovered", faults: []string{`killed-before-storing: fail lost=\d`}},
+	{file: "dialogue/gives-up", verdict: verify.Fail, says: "handed-over lists it, but", faults: []string{`rejected-after-dot: fail lost=\d`}},
+	{file: "dialogue/goodbye-fails", verdict: verify.Fail, says: "An error after the 250", faults: []string{"disconnected: fail avoidable=2"}},
+	{file: "dialogue/assumes-sent", verdict: verify.Fail, says: "the connection ended without a reply", faults: []string{"refused-at-each-stage: fail lost=1"}},
 	{file: "sendmail", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "starttls-auth", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 }

@@ -22,7 +22,8 @@ func (m *Model) DuplicateAfterStep(rec *Record) (after time.Duration, found bool
 	r := m.Read(rec)
 	for _, d := range r.Arrived() {
 		for i, again := range d.Copies[1:] {
-			if r.stepBetween(0, again.From) && !r.Unavoidable(d.Copies[i], again) && !r.IsRetryProbe(d.Promise.Recipient) {
+			avoidable := !r.Unavoidable(d.Copies[i], again) || r.QueuedTwice(d.Copies[:i+1], again)
+			if r.stepBetween(0, again.From) && avoidable && !r.IsRetryProbe(d.Promise.Recipient) {
 				after, found = max(after, Since(again.From, r.FaultEnded())), true
 			}
 		}
@@ -91,4 +92,11 @@ func (r *Run) MissedReminders() []Attempt {
 			return shareKind(r.Reminders, Shape(a.Subject), Shape(usual.Subject)) || Shape(a.Subject) == Shape(usual.Subject)
 		})
 	})
+}
+
+// WithOutage returns the model of a file that sets this outage.
+func (m *Model) WithOutage(length time.Duration) *Model {
+	strict := *m
+	strict.Outage = length
+	return &strict
 }

@@ -87,6 +87,10 @@ func (m *Model) addRepeats(all map[string][]Promise, r *Record) {
 	for _, o := range r.Orders {
 		p, repeated := LastRepeat(r.Repeats, o.Email, r.Closed)
 		listed := all[o.Email]
+		if p.When == record.AfterStep || p.When == record.AfterVoidStep {
+			all[o.Email] = slices.Concat(m.promisesOfFirst(p, listed), m.promisesOfSecond(r, p, listed))
+			continue
+		}
 		if !repeated || !r.confirmed(o) && !slices.ContainsFunc(listed, required) {
 			continue
 		}
@@ -97,11 +101,25 @@ func (m *Model) addRepeats(all map[string][]Promise, r *Record) {
 		if all[o.Email] = ofKinds(m.promisesTo(o.Email, false), listed); p.InPlaceOf == "" {
 			continue
 		}
-		for _, next := range ofKinds(m.promisesTo(p.InPlaceOf, !r.Owes(p)), listed) {
-			next.Recipient, next.second, next.twin, next.FixedSubject, next.mark, next.Form = o.Email, true, true, false, "", ""
-			all[o.Email] = append(all[o.Email], next)
-		}
+		all[o.Email] = append(all[o.Email], m.promisesOfSecond(r, p, listed)...)
 	}
+}
+
+// promisesOfFirst returns the emails of the order that a broken step has met before its customer ordered again.
+func (m *Model) promisesOfFirst(p record.Repeat, listed []Promise) []Promise {
+	if p.When == record.AfterVoidStep && m.Expect {
+		return nil
+	}
+	return ofKinds(m.promisesTo(p.Email, p.When == record.AfterVoidStep), listed)
+}
+
+// promisesOfSecond returns the emails of a returning customer's new order.
+func (m *Model) promisesOfSecond(r *Record, p record.Repeat, listed []Promise) (all []Promise) {
+	for _, next := range ofKinds(m.promisesTo(p.InPlaceOf, !r.Owes(p)), listed) {
+		next.Recipient, next.second, next.twin, next.FixedSubject, next.mark, next.Form = p.Email, true, true, false, "", ""
+		all = append(all, next)
+	}
+	return all
 }
 
 // ofKinds keeps the usual emails whose subjects expect names, or all if it names none of them.

@@ -29,6 +29,9 @@ type Run struct {
 // Read turns a record into facts: it gives each email that arrived to its promise.
 func (m *Model) Read(rec *Record) *Run {
 	m = m.WithBackoff(rec.Backoff)
+	if o := rec.LongOutage; o != nil && o.Required {
+		m = m.WithOutage(o.Length)
+	}
 	rec, endedBefore := rec.withUnreadReplies()
 	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: m.promised(rec), Emails: m.EmailsOf(rec)}
 	r.Cases, r.chained, r.repeatedOrders = rec.injectedCases(), rec.Schedule != nil, rec.Repeats
@@ -48,6 +51,7 @@ func (m *Model) Read(rec *Record) *Run {
 			r.deliver(recipient)
 		}
 	}
+	r.noteHandovers()
 	return r
 }
 
@@ -97,6 +101,8 @@ type Delivery struct {
 	*Email // nil if it has not arrived
 	// Changed is true if only its recipient ties the email to the promise: its subject matches nothing.
 	Changed bool
+	// Handover is set for an email that has not arrived, and that handed-over lists.
+	Handover Handover
 }
 
 // Name is the subject, as far as it is known.
@@ -146,7 +152,7 @@ func (r *Run) HalfDone() (customers []string) {
 		committed = append(committed, c.Committed...)
 	}
 	for _, o := range r.Orders {
-		if r.unconfirmed(o) && slices.Contains(committed, o.Email) && len(r.Emails[o.Email]) == 0 {
+		if r.unconfirmed(o) && slices.Contains(committed, o.Email) && len(r.Emails[o.Email]) == 0 && !r.handedOverTo(o.Email) {
 			customers = append(customers, o.Email)
 		}
 	}

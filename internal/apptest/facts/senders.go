@@ -80,6 +80,14 @@ func Dropped(c Connection) bool {
 	return n > 1 && c.Lines[n-1].Text == ledger.LineServer && !strings.HasPrefix(c.Lines[n-2].Text, "221")
 }
 
+// BrokeAfterReply reports whether the mail server has closed an SMTP connection after it had accepted an email, and
+// before it accepted another.
+func (r *Run) BrokeAfterReply(a Attempt) bool {
+	c, _ := r.ConnectionOf(a)
+	later := func(b Attempt) bool { return b.Session == a.Session && b.Stored && b.From >= a.To }
+	return !a.HTTP() && r.GotReply(a) && Dropped(c) && !slices.ContainsFunc(r.Attempts, later)
+}
+
 // DialogueOf returns the lines of an attempt's connection that belong to it. Those of the first attempt begin with the
 // connection, and those of the last one end with it.
 func (r *Run) DialogueOf(a Attempt) []ledger.Line {

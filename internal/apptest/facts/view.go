@@ -104,6 +104,9 @@ const (
 func (r *Run) FaultEnded() int64 {
 	progress, _, _ := r.DeadProgress()
 	ended := max(r.Ordered, r.Repaired, progress)
+	if r.Deferral != nil {
+		ended = max(ended, r.Deferral.Until)
+	}
 	if r.Ever(Killed, Terminated) {
 		ended = max(ended, r.Repaired+r.Again.Nanoseconds())
 	}
@@ -141,7 +144,7 @@ func (r *Run) view() View {
 		v.Pending = min(v.Pending, 0)
 	}
 	for _, a := range r.Rows {
-		if r.Matters(a) {
+		if r.Matters(a) && !r.endlesslyDeferred(a) {
 			v.Active = max(v.Active, a.From, a.To)
 		}
 		inProgress := a.To == 0 && Since(r.Closed, a.From) < LongestAttempt && r.Silence == nil

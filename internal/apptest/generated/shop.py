@@ -130,8 +130,10 @@ class Client:
             return "accepted"
         except smtplib.SMTPRecipientsRefused as error:
             code = error.recipients[email][0]
-        except smtplib.SMTPResponseException as error:
+        except smtplib.SMTPDataError as error:
             code = error.smtp_code
+        except smtplib.SMTPResponseException:  # it is about the server or the account
+            return "deferred"
         return "rejected" if code >= 500 else "deferred"
 
     def over_http(self, email: str) -> str:

@@ -32,6 +32,9 @@ const (
 		"Give each email a job of its own, or commit a note for each as soon as it is accepted, and skip it in the retry."
 	ownWrite = "The step is repeated, finds its own first write, and takes it for another worker's, so the email is skipped. " +
 		"Store an id of the attempt with the write, and go on if the row or key has that id."
+	failedAfterReply = "An error after the 250, as at QUIT or RSET, is taken for a failed send. Note the email as sent at the 250, and ignore later errors of the connection."
+	keyOfCustomer    = "A key that removes duplicates is built from the customer or the text. Build it from the order's id and the kind of email: " +
+		`in unique constraints, "already sent" flags, job ids, and the provider's Idempotency-Key.`
 	nextOffset    = "With Kafka, the committed offset must be that of the next record."
 	resumesEarly  = "The worker resumes at an email that it has finished. Save the position behind it. " + nextOffset
 	skipCancelled = "Leave cancelled orders out when the reminders are selected, and look again just before each is sent. "
@@ -53,7 +56,8 @@ var (
 		"This reply is not retried. A temporary error can come at any stage: retry each after a delay.", attemptsUsedUp, retryBreaks)
 	missingAfterConnection = usually(didNotArrive,
 		"An error of the connection is not retried. Open a new connection, and try the email again.", attemptsUsedUp,
-		"The mail client waits for a connection that is gone. Put one time limit around the whole send, connecting included.")
+		"The mail client waits for a connection that is gone. Put one time limit around the whole send, connecting included.",
+		"An attempt without a reply is taken for sent. Only a 250 shows that: try the email again, or hand it to an operator.")
 	missingAfterInterruption = usually(didNotArrive, removedEarly, neverRequeued, onlyInMemory)
 	missingAfterStepError    = usually(didNotArrive, jobDropped,
 		"One step hands out the job, and another notes it as running. Do both in one step.", neverRequeued)
@@ -68,6 +72,15 @@ var (
 	missingAfterBadAddress = usually(didNotArrive,
 		"The error ends the loop or the batch, and that email is tried first again. Note it as failed, and go on with the next one.",
 		"Rejected addresses count towards a circuit breaker or a limit of errors. Count only errors of the server.")
+	missingBehindDeferral = usually(didNotArrive,
+		"After a 4xx, the same email is tried again before any other. Postpone only that email, and go on with the next one.",
+		"A 4xx for one recipient pauses all sending for long, or counts towards a circuit breaker. Count only errors of the server.")
+	missingAfterAccount = usually(didNotArrive,
+		"A 5xx at the login or at MAIL is taken as final for the email, but it is about the account. Keep the email and retry it; drop one only for a 5xx to its recipient or its data.",
+		attemptsUsedUp)
+	missingAfterReturn = usually(didNotArrive,
+		"The broken step has left a mark or a lock behind which says that the customer's job is queued, so later orders queue none. "+
+			"Set and remove it in the same transaction as the job, or let it expire.", keyOfCustomer)
 	missingAfterLongOutage = usually(didNotArrive, attemptsUsedUp,
 		"Only what fell due recently is selected. Select all that is due and unsent.",
 		"The retry waits on a timer in memory or in a broker, which ignores the fake clock. Wait longer, or set pending.")

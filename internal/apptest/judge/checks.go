@@ -113,7 +113,7 @@ var pendingExemptions = exemptions[int]{
 	{"pending-may-be-notice", func(r *facts.Run, _ int) bool {
 		return slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool { return !a.Stored && !r.Matters(a) })
 	}},
-	{"pending-already-repeated", func(r *facts.Run, _ int) bool { return sum(checkCopies(r), of(avoidable)) > 0 }},
+	{"pending-already-repeated", func(r *facts.Run, _ int) bool { return sum(checkCopies(r), of(avoidable, queuedTwice)) > 0 }},
 }
 
 // checkPending finds emails that will be sent again, but only if nothing else can be what pending counts.

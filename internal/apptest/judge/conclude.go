@@ -175,10 +175,10 @@ func (t test) summary(result reports.Application) string {
 	if len(known) > 0 {
 		text = append(text, "The baseline accepts "+worstOf(known, "known finding"))
 	}
-	if f, _ := facts.Find(result.Faults, func(f reports.ApplicationFault) bool { return f.Name == facts.LongOutage }); f.Verdict == verify.Pass && f.Arrived+f.Lost+f.Late < f.Expected && result.Verdict == verify.Pass {
+	if f, _ := facts.Find(result.Faults, func(f reports.ApplicationFault) bool { return f.Name == facts.LongOutage }); f.Verdict == verify.Pass && f.Arrived+f.Lost+f.Late+f.HandedOver < f.Expected && result.Verdict == verify.Pass {
 		text = append(text, f.Notes[0]) // that it gives up
 	}
-	if text = union(text, t.allowed(), t.failedOrders(), t.missedBefore()); len(text) == 0 {
+	if text = union(text, t.allowed(), t.handedOver(), t.failedOrders(), t.missedBefore()); len(text) == 0 {
 		return ""
 	}
 	switch {
@@ -223,6 +223,22 @@ func (t test) allowed() string {
 		return ""
 	}
 	return "Accepted by allow: " + strings.Join(text, ", ") + "."
+}
+
+// handedOver counts the emails that have not arrived, and that are no loss because an operator knows of them.
+func (t test) handedOver() string {
+	var n int
+	var where []string
+	for _, j := range t.runs {
+		if own := len(j.JustifiedHandovers()); own > 0 {
+			n += own
+			where = union(where, j.FaultName())
+		}
+	}
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Handed to an operator: %s (%s).", Emails(n), Some(where))
 }
 
 // failedOrders names the run in which the mail server has made most orders fail.

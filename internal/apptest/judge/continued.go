@@ -80,7 +80,7 @@ func (j *judgement) report() reports.ApplicationFault {
 		f = joinRuns(f, part.reportCopy(i+2, len(parts)))
 	}
 	if slices.ContainsFunc(f.Causes, reports.ApplicationCause.Missing) {
-		f.Reason = fmt.Sprintf("%s had not arrived, on %d copies of the application together", Emails(f.Expected-f.Arrived), len(parts))
+		f.Reason = fmt.Sprintf("%s had not arrived, on %d copies of the application together", Emails(f.Expected-f.Arrived-f.HandedOver), len(parts))
 	}
 	return f
 }
@@ -93,7 +93,7 @@ func (j *judgement) reportCopy(n, of int) reports.ApplicationFault {
 			continue
 		}
 		f.Causes[i].Wait = fmt.Sprintf("on copy %d of %d of the application, %s", n, of, f.Reason)
-		if absent := f.Expected - f.Arrived; len(c.Emails) < absent {
+		if absent := f.Expected - f.Arrived - f.HandedOver; len(c.Emails) < absent {
 			f.Causes[i].Wait += fmt.Sprintf("; this finding is about %d of the %d", len(c.Emails), absent)
 		}
 	}
@@ -108,7 +108,7 @@ func joinRuns(f, next reports.ApplicationFault) reports.ApplicationFault {
 	for into, n := range map[*int]int{
 		&f.Expected: next.Expected, &f.Arrived: next.Arrived, &f.Lost: next.Lost, &f.Late: next.Late, &f.Delayed: next.Delayed,
 		&f.Unavoidable: next.Unavoidable, &f.Avoidable: next.Avoidable, &f.Again: next.Again, &f.Unexpected: next.Unexpected,
-		&f.Unusable: next.Unusable, &f.OrdersFailed: next.OrdersFailed, &f.OrdersHung: next.OrdersHung,
+		&f.Unusable: next.Unusable, &f.OrdersFailed: next.OrdersFailed, &f.OrdersHung: next.OrdersHung, &f.HandedOver: next.HandedOver,
 	} {
 		*into += n
 	}

@@ -64,11 +64,16 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 			class = avoidable
 			what = reports.MailAvoidable
 			c = whyAgain(r, d.Copies[:i], b)
+		} else if r.QueuedTwice(d.Copies[:i], b) {
+			class = queuedTwice
+			what = reports.MailAvoidable
+			c = inCase(r, facts.RecipientOf(a), because(enqueuedTwice, "it was sent again, although neither the reply, nor the sender, nor the record of the send was lost"))
+			c = c.formerly(manyUnavoidable)
 		}
 		if who := whoRepeated(a, b); class == avoidable && who != "" {
 			c.detail += "; " + who
 		}
-		byClock := class == avoidable && r.StepMayHaveRepeated(d, a, b)
+		byClock := what == reports.MailAvoidable && r.StepMayHaveRepeated(d, a, b)
 		if byClock {
 			c = because(repeated, "it was sent again after a step of the fake clock").as(duplicatedByClock).formerly(c.id)
 		}
@@ -156,6 +161,8 @@ func describeSecondCopy(r *facts.Run, first, second facts.Attempt) string {
 		return "it was sent again before the earlier attempt had its reply"
 	case r.Happened(first.From, second.From, facts.Paused):
 		return "a process was paused, and the email was sent again after that"
+	case r.BrokeAfterReply(first):
+		return "it had been accepted, then the mail server closed the connection, and it was sent again"
 	case first.Fault != "" && facts.Since(first.To, first.From) >= facts.RecordingTime:
 		return "the reply came late, and the email was sent again after it"
 	}

@@ -19,7 +19,7 @@ type toleratedCopy struct {
 
 const (
 	usuallyLease = "Usually a lease or a visibility timeout has ended while its holder was still sending."
-	usuallyJob   = "Usually a job was enqueued twice, or was handed out again because its end was not recorded in time."
+	usuallyJob   = "Usually the job was handed out again because the record of the send was lost."
 )
 
 // minLease tells a job that was taken over from two jobs that ran side by side.
@@ -49,7 +49,7 @@ func (j *judgement) toleratedCopies() (all []toleratedCopy) {
 		for i := 1; i < len(copies); i++ {
 			first := copies[i-1]
 			second := copies[i]
-			if j.Unavoidable(first, second) && !j.ReplyOrSenderLost(first, second) {
+			if j.Unavoidable(first, second) && !j.QueuedTwice(copies[:i], second) && !j.ReplyOrSenderLost(first, second) {
 				all = append(all, describeTolerated(j.Run, first, second))
 			}
 		}

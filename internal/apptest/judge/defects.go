@@ -54,6 +54,7 @@ const (
 	ordersKeepFailing  defect = "orders-keep-failing"
 	ordersFail         defect = "orders-fail"
 	orderDoubled       defect = "order-not-idempotent"
+	enqueuedTwice      defect = "queued-twice"
 	twoSenders         defect = "two-senders"
 	batchRepeated      defect = "batch-repeated"
 	channelRepeated    defect = "other-channel-repeated"
@@ -116,9 +117,7 @@ var defects = []description{
 	{commitSkipped, proved(didNotArrive, keepsPosition)},
 	{retryIgnored, usually(didNotArrive,
 		"The failed request has marked the order as seen. Mark it only in the transaction that stores its email, or let a repeat finish what was left undone.")},
-	{returnIgnored, usually(didNotArrive,
-		"A key that removes duplicates is built from the customer or the text. Build it from the order's id and the kind of email: "+
-			`in unique constraints, "already sent" flags, job ids, and the provider's Idempotency-Key.`)},
+	{returnIgnored, usually(didNotArrive, keyOfCustomer)},
 	{lostInOutage, missingAfterOutage},
 	{doesNotWork, usually("%s had a link or code that did not work",
 		"The email is sent before its token is committed. Commit the token first.",
@@ -156,6 +155,9 @@ var defects = []description{
 	{orderDoubled, proved(severalCopies,
 		"Store the id of the order or event under a unique constraint, in the transaction that stores its email, and queue the email only if that insert added a row. "+
 			"A SELECT before the INSERT lets two requests pass; a set in memory ends with its process, and a unique job id with its job.")},
+	{enqueuedTwice, usually(severalCopies,
+		"A job queues the email, and is repeated because it was not finished. Queue the email and finish the job in one transaction, or queue it under a unique key.",
+		"A relay or a client publishes again, or a queue delivers a message again. Note each email as sent under its own id, and skip a job whose email has that note.")},
 	{twoSenders, duplicatedByRivals},
 	{batchRepeated, usually(severalCopies, notedAfterBatch, resumesEarly)},
 	{channelRepeated, proved(severalCopies, "Give the email and the SMS a job each, or note each as sent by itself, so that a retry repeats only the one that failed.")},

@@ -50,6 +50,8 @@ func afterGrace(plot func(*story)) func(*story) {
 var exemptionStories = plots{
 	"not-promised":         {"pass failed=1", instead(func(s *story) { s.Orders[2].Failed = "500" })},
 	"on-silent-connection": {"pass", instead(func(s *story) { s.Silence = &record.Silence{Emails: 1} })},
+	"handed-over":          {"pass handed-over=1", handedOver(func(s *story) { s.killInAttempt(3) })},
+	"still-deferred":       {"pass", instead(func(s *story) { s.deferThird(1) })},
 	"run-cut-short":        {"skipped", instead(func(s *story) { s.Skipped = "no child" })},
 	"may-be-in-shared-email": {"fail unexpected=1", func(s *story) {
 		s.orders()

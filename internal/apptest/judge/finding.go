@@ -18,6 +18,7 @@ const (
 	unwanted
 	unusable // open failed for each copy
 	avoidable
+	queuedTwice // a copy after a step before the send was repeated
 	willRepeat
 	unavoidable
 	afterLongWait // a copy whose sender had waited long enough for the reply
@@ -40,6 +41,7 @@ type finding struct {
 	retry          *facts.Retry // of an absent email, if one is queued
 	evidence       string       // a sentence, for a finding that no email shows
 	byClock        bool         // a duplicate that the fake clock may have caused
+	handedOver     bool         // an absent email that the application has given up
 	sampled        bool         // its check sees only the customers who have ordered alone
 	// exemption is set, and nothing else, for a candidate that is no finding.
 	exemption string

@@ -96,7 +96,7 @@ func Counting(m *facts.Model, first, repeat *facts.Record) *facts.Record {
 		return f.verdict == verify.Fail && f.mail != nil && !mayBeTheClock
 	})
 	if hidesLoss || hidesOther {
-		first.DuplicatesUnconfirmed = !after.has(verify.Fail, avoidable)
+		first.DuplicatesUnconfirmed = !after.has(verify.Fail, avoidable, queuedTwice)
 		return first
 	}
 	counts := *repeat

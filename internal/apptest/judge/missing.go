@@ -13,6 +13,7 @@ import (
 )
 
 var missingExemptions = exemptions[facts.Delivery]{
+	{"handed-over", func(_ *facts.Run, d facts.Delivery) bool { return d.Handover == facts.JustifiedHandover }},
 	// Its order failed or was cancelled, its address is refused, or it does not always come.
 	{"not-promised", func(_ *facts.Run, d facts.Delivery) bool { return d.Optional }},
 	{"on-silent-connection", func(r *facts.Run, _ facts.Delivery) bool {
@@ -21,6 +22,10 @@ var missingExemptions = exemptions[facts.Delivery]{
 	{"behind-slow-dead-addresses", func(r *facts.Run, d facts.Delivery) bool {
 		_, slow, _ := r.DeadProgress()
 		return slow && r.BehindDead(d.Promise.Recipient)
+	}},
+	// The mail server never stopped deferring it, or only after so long that its sender may have given up.
+	{"still-deferred", func(r *facts.Run, d facts.Delivery) bool {
+		return r.Defers(d.Promise.Recipient) && (r.Deferral.Until == 0 || r.ClockAhead(r.Deferral.Until) > r.Delay)
 	}},
 	// Whose email that was is a guess, and it fails the run as a wrong recipient.
 	{"may-be-in-shared-email", func(r *facts.Run, d facts.Delivery) bool {
@@ -60,6 +65,12 @@ func checkMissing(r *facts.Run) []finding {
 		neverQueued := metCase && r.Schedule == nil && hasNoJob
 		retry, queued := r.RetryOf(d)
 		switch {
+		case d.Handover == facts.NeedlessHandover:
+			f.handedOver = true
+			f.mail.Detail += "; handed-over lists it, but its outcome was known, and its address was not rejected for good"
+		case f.symptom == missingBehindDeferral:
+			mayPause := !r.CirclesAtDeferral() && (!r.NoTimers || !r.ClockMoved())
+			f.mayCome, f.waits = mayPause, mayPause
 		case f.id == retriesStop:
 			f.mayCome = !outwaitedControl(r, d)
 		case f.id == badAddressBlocks && r.BehindDead(d.Promise.Recipient):
@@ -140,6 +151,10 @@ func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 		return whyMissingAfterEnd(r, attempts)
 	case r.LackedReset(attempts):
 		return because(noReset, "MAIL got 503, because the transaction of an earlier email was still open").after(r.Abandoned(503)[:1])
+	case r.BehindDeferral(customer):
+		return because(badAddressBlocks, "it was not sent while another address got 450").as(missingBehindDeferral).after(r.AttemptsTo[r.Deferral.Recipient])
+	case r.Fault == facts.AccountRejected && len(attempts) == 0:
+		return because(notRetried, "the account was rejected for some seconds, and no attempt named this recipient").as(missingAfterAccount)
 	case len(refused) > 0:
 		return because(badAddressBlocks, "it was not sent after another address was refused").after(refused[:1])
 	case len(attempts) > 0:
@@ -262,11 +277,13 @@ func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
 }
 
 var occasionTexts = map[record.Occasion]string{
-	record.AtOnce:       "at the same time",
-	record.AfterSuccess: "right after the first request",
-	record.AfterEmail:   "after the email had arrived",
-	record.AfterRestart: "after a restart",
-	record.AfterFailure: "after it had failed",
+	record.AtOnce:        "at the same time",
+	record.AfterSuccess:  "right after the first request",
+	record.AfterEmail:    "after the email had arrived",
+	record.AfterRestart:  "after a restart",
+	record.AfterFailure:  "after it had failed",
+	record.AfterStep:     "after the first one had got its emails",
+	record.AfterVoidStep: "after the first one had failed",
 }
 
 func describeRepeat(p record.Repeat) string {
@@ -277,6 +294,8 @@ func describeRepeat(p record.Repeat) string {
 func whyMissingAfterRepeat(r *facts.Run, customer string, attempts []facts.Attempt, stopped []string) (cause, bool) {
 	p, _ := facts.LastRepeat(r.Repeats, customer, r.Closed)
 	switch {
+	case p.When == record.AfterStep, p.When == record.AfterVoidStep:
+		return inCase(r, customer, because(returnIgnored, describeRepeat(p)).as(missingAfterReturn)), true
 	case r.Returned(customer):
 		detail := describeRepeat(p)
 		if slices.ContainsFunc(r.AttemptsTo[customer], func(a facts.Attempt) bool { return a.Deduplicated || a.Transport == "resend" && a.Code == 409 }) {

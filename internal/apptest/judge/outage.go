@@ -19,18 +19,23 @@ func checkOutage(r *facts.Run) []finding {
 	return append(lostInLongOutage(r), facts.Filter(checkCopies(r), func(finding) bool { return r.FeltOutage() })...)
 }
 
+// GaveUpInOutage reports whether a long outage has lost an email that can no longer come.
+func GaveUpInOutage(m *facts.Model, r *facts.Record) bool {
+	return r.LongOutage != nil && slices.ContainsFunc(lostInLongOutage(m.Read(r)), func(f finding) bool { return !f.mayCome })
+}
+
 func lostInLongOutage(r *facts.Run) []finding {
 	o, all := r.LongOutage, facts.Filter(checkMissing(r), func(f finding) bool { return f.exemption == "" })
 	for _, a := range r.MissedReminders() {
 		all = append(all, newFinding(r, absent, cause{}, reports.MailNotArrived, o.Reminded, a.Subject, nil))
 	}
 	retriesEnded := facts.Since(r.Closed, o.Last) > 10*o.MaxDelay && (o.Attempts > len(all) || r.PendingJobs() == 0)
-	gaveUp := r.FeltOutage() || r.ClockMoved() && retriesEnded
+	gaveUp := r.FeltOutage() || o.GaveUpBefore || (r.ClockMoved() && retriesEnded)
 	for i := range all {
 		f := &all[i]
 		f.cause = because(givesUp, "it was due during the outage")
 		f.mail.Detail = f.detail
-		f.mayCome = f.mayCome || !gaveUp
+		f.mayCome = f.mayCome || (!gaveUp && !f.handedOver)
 		f.waits = f.waits || f.mayCome
 	}
 	return all

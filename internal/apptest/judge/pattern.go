@@ -74,7 +74,7 @@ func areSeveralEmailsToOneRecipient(found []finding) bool {
 // uncounted says that a finding about avoidable copies leaves out the unavoidable ones of its run. It is "" without those.
 func (j *judgement) uncounted(found []finding) string {
 	n := sum(j.findings, of(unavoidable))
-	if n == 0 || found[0].class != avoidable {
+	if n == 0 || !of(avoidable, queuedTwice)(found[0]) {
 		return ""
 	}
 	return fmt.Sprintf("This leaves out %s.", plural.Count(n, "unavoidable duplicate"))
@@ -96,7 +96,7 @@ type copyPattern struct {
 }
 
 func copyPatternOf(r *facts.Run, found []finding) (p copyPattern) {
-	for _, f := range facts.Filter(found, of(avoidable, unavoidable)) {
+	for _, f := range facts.Filter(found, of(avoidable, queuedTwice, unavoidable)) {
 		copies := storedOf(f.attempts)
 		for i := 1; i < len(copies); i++ {
 			p.add(r, copies[i-1], copies[i])

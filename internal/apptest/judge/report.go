@@ -59,8 +59,11 @@ func (j *judgement) addCounts(f *reports.ApplicationFault) {
 	if j.LongOutage != nil { // without outage, a loss is no finding
 		f.Expected = f.Arrived + len(lostInLongOutage(j.Run))
 	}
+	f.HandedOver = len(j.JustifiedHandovers())
+	f.Expected += f.HandedOver
 	f.Lost, f.Late = count(absent)-waiting, waiting+count(overdue)+flood.missing
 	f.Unexpected, f.Avoidable, f.Again, f.Unavoidable = count(unwanted), count(avoidable), count(willRepeat), count(unavoidable)
+	f.Avoidable += count(queuedTwice)
 	f.Unavoidable += count(afterLongWait)
 	f.Unusable, f.OrdersHung = count(unusable), count(hung)
 	f.IdleP95Seconds, f.FloodP95Seconds = flood.idle.Seconds(), flood.behind.Seconds()
@@ -177,7 +180,7 @@ func (j *judgement) adviceOnFile(f finding) string {
 
 // mayBeLate reports whether waiting may still bring a missing email.
 func (j *judgement) mayBeLate(f finding) bool {
-	return f.class == absent && j.Silence == nil && !f.id.final() && j.PendingJobs() != 0
+	return f.class == absent && j.Silence == nil && !f.id.final() && !f.handedOver && j.PendingJobs() != 0
 }
 
 // union appends the texts that are neither empty nor there.

@@ -59,6 +59,7 @@ func limits(m *facts.Model) []limit {
 		{"unusable emails", 0, []class{unusable}},
 		{"hung orders", 0, []class{hung}},
 		{"avoidable duplicates", m.Allow.Avoidable, []class{avoidable, willRepeat}},
+		{"queued-twice duplicates", m.Allow.QueuedTwice, []class{queuedTwice}},
 		{"unavoidable duplicates", m.Allow.Unavoidable, []class{unavoidable}},
 		{"copies after a long wait", facts.NoLimit, []class{afterLongWait}},
 		{"failed orders", m.MaxFailedOrders(), []class{failedOrder}},

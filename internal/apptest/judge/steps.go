@@ -166,7 +166,7 @@ var cellOrder = []string{reports.CaseSafe, reports.CaseTwice, reports.CaseUndeci
 // cells say what a finding of each class means for its case.
 var cells = map[class]string{
 	absent: reports.CaseMissing, unwanted: reports.CaseUnexpected, unusable: reports.CaseUnusable,
-	avoidable: reports.CaseAvoidable, unavoidable: reports.CaseTwice, inconclusive: reports.CaseUndecided,
+	avoidable: reports.CaseAvoidable, queuedTwice: reports.CaseAvoidable, unavoidable: reports.CaseTwice, inconclusive: reports.CaseUndecided,
 	hung: reports.CaseHangs,
 }
 

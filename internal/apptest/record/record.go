@@ -51,6 +51,8 @@ type Settings struct {
 	// Grace is for how long after a cancellation an attempt may begin.
 	Grace  time.Duration `json:"grace,omitempty"`
 	Outage time.Duration `json:"outage,omitempty"` // 0 if the file does not say
+	// LimitsQueuedTwice is false in the records of releases that counted an email queued twice as unavoidable.
+	LimitsQueuedTwice bool `json:"limits_queued_twice,omitempty"`
 }
 
 // Learned is what the runs without a fault have shown.
@@ -130,6 +132,7 @@ type Record struct {
 	Flood      *Flood         `json:"flood,omitempty"`
 	LongOutage *Outage        `json:"long_outage,omitempty"`
 	Dead       *DeadAddresses `json:"dead,omitempty"`
+	Deferral   *Deferral      `json:"deferral,omitempty"`
 	NoTimers   bool           `json:"no_timers,omitempty"` // each worker is a cron job, and there is no broker
 	// Backoff is the length of a long fault of a service. A client may stay away for as long again, so it is added to
 	// within, and to the time for reconnecting.
@@ -148,6 +151,8 @@ type Record struct {
 	// at another time: such an email may arrive or not.
 	Listed   []Line `json:"listed"`
 	Unlisted []Line `json:"unlisted,omitempty"`
+	// HandedOver is what handed-over printed last.
+	HandedOver []Line `json:"handed_over,omitempty"`
 	// Pending is what pending printed last, nil if it was not asked.
 	Pending *int `json:"pending,omitempty"`
 
@@ -224,7 +229,7 @@ type Order struct {
 	Hung   bool   `json:"hung,omitempty"` // mailproof ended it
 }
 
-// Line is one that expect has printed.
+// Line is one that expect or handed-over has printed.
 type Line struct {
 	Recipient string `json:"recipient"`
 	Name      string `json:"name,omitempty"` // the subject, or the value of same-email
@@ -313,6 +318,16 @@ type Outage struct {
 	MaxDelay     time.Duration `json:"max_delay"`               // between two attempts, in real time
 	FollowsClock bool          `json:"follows_clock,omitempty"` // steps have brought retries sooner than a standing clock
 	Reminded     string        `json:"reminded,omitempty"`      // the customer whose reminders fell due in it
+	// Required is true if all emails must survive it.
+	Required bool `json:"required,omitempty"`
+	// GaveUpBefore is true if a longer outage has proved that the application gives up.
+	GaveUpBefore bool `json:"gave_up_before,omitempty"`
+}
+
+// Deferral is the time in which the mail server has answered each attempt to one recipient with 450.
+type Deferral struct {
+	Recipient string `json:"recipient"`
+	Until     int64  `json:"until,omitempty"` // the other emails had arrived; 0 if they never did
 }
 
 // DeadAddresses are Count customers in a row who were rejected permanently, and the Good one who ordered next.

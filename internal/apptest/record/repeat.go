@@ -19,4 +19,7 @@ const (
 	AfterEmail   Occasion = "after-email"
 	AfterRestart Occasion = "after-restart"
 	AfterFailure Occasion = "after-failure"
+	// The first order has met a broken step. It has got its emails, or it has failed and is owed none.
+	AfterStep     Occasion = "after-step"
+	AfterVoidStep Occasion = "after-void-step"
 )

@@ -123,6 +123,18 @@ var table = []Fault{
 		Family: MailServer,
 	},
 	{
+		Name: "deferred-address", Trigger: "While an address was deferred",
+		Family: MailServer, Slowness: 25,
+	},
+	{
+		Name: faults.AccountRejected, Trigger: "After the account was rejected for some seconds",
+		Family: MailServer,
+	},
+	{
+		Name: "refused-at-each-stage", Trigger: "After refusals at each stage of the dialogue",
+		Family: MailServer,
+	},
+	{
 		Name: "cancelled-at-once", Trigger: "After cancellations right after the order",
 		Family: Customers, Field: Cancel,
 	},

@@ -10,6 +10,7 @@ retry-gap      after an error of the mail server, removes the job and then adds 
 import ctypes, http.server, os, signal, smtplib, socket, sys, time
 
 DEFECT = "" if os.environ.get("FIXED") == "1" else os.environ["DEFECT"]
+HAS_OUTBOX = DEFECT in ("", "ack-first", "retry-gap")
 pq = ctypes.CDLL("libpq.so.5")
 pq.PQconnectdb.restype = pq.PQexec.restype = ctypes.c_void_p
 pq.PQgetvalue.restype = ctypes.c_char_p
@@ -75,6 +76,8 @@ def work():  # the only worker, so what it finds in "taken" is its own
         time.sleep(1)  # usually enough for the commit
         if not sql(f"select email from orders where email = '{to}'"):
             return redis("lrem", "taken", 1, to)
+    if to and HAS_OUTBOX and redis("get", "sent:" + to):  # the relay has queued it twice
+        return redis("lrem", "taken", 1, to)
     if to:
         try:
             send(to)
@@ -85,6 +88,8 @@ def work():  # the only worker, so what it finds in "taken" is its own
             elif os.environ["DEFECT"] == "retry-gap":
                 redis("rpoplpush", "taken", "jobs")
             raise
+        while HAS_OUTBOX and not succeeds(lambda: redis("set", "sent:" + to, 1)):
+            time.sleep(0.1)
         while DEFECT != "ack-first" and not succeeds(lambda: redis("lrem", "taken", 1, to)):
             time.sleep(0.1)
 

@@ -1,0 +1,39 @@
+package facts
+
+import (
+	"slices"
+
+	"mailproof/harness/faults"
+)
+
+// AccountRejected is the fault in which the mail server rejects the login and MAIL.
+const AccountRejected = faults.AccountRejected
+
+// minCircles is how often in a row a sender must try a deferred address to show that it gets to no other.
+const minCircles = 3
+
+// Defers reports whether the mail server gives a recipient 450 until the other emails have arrived.
+func (r *Record) Defers(recipient string) bool {
+	return r.Deferral != nil && r.Deferral.Recipient == recipient
+}
+
+// BehindDeferral reports whether a customer got no attempt while another address was deferred.
+func (r *Run) BehindDeferral(customer string) bool {
+	return r.Deferral != nil && r.Deferral.Until == 0 && !r.Defers(customer) && len(r.AttemptsTo[customer]) == 0
+}
+
+// CirclesAtDeferral reports whether the deferred address was tried again and again since any other email first arrived.
+func (r *Run) CirclesAtDeferral() bool {
+	var progress int64
+	for _, d := range r.Arrived() {
+		progress = max(progress, d.Copies[0].From)
+	}
+	return len(Filter(r.AttemptsTo[r.Deferral.Recipient], func(a Attempt) bool { return a.From > progress })) >= minCircles
+}
+
+// endlesslyDeferred reports whether an attempt is one of those that may go on for as long as the deferral does. They
+// must not keep the clock from moving.
+func (r *Run) endlesslyDeferred(a Attempt) bool {
+	own := r.AttemptsTo[RecipientOf(a)]
+	return r.Defers(RecipientOf(a)) && a.Fault != "" && slices.IndexFunc(own, func(b Attempt) bool { return b.ID == a.ID }) >= maxTouches
+}
