@@ -163,7 +163,7 @@ AND query LIKE 'CREATE UNIQUE INDEX%' AND wait_event_type = 'Lock' AND query_sta
 // transaction_timeout is among them from Postgres 17 on.
 func TestAMigrationHasNoneOfTheRolesTimeouts(t *testing.T) {
 	t.Parallel()
-	const timeouts = `FROM pg_settings WHERE name ~ '^(statement|transaction|idle_.*)_timeout$'`
+	const timeouts = `FROM pg_settings WHERE name ~ '^(statement|transaction|idle_.*)_timeout$' AND context = 'user'`
 	s := newShop(t)
 	s.exec(`DO $$ DECLARE one text; BEGIN FOR one IN SELECT name ` + timeouts + ` LOOP
 EXECUTE format('ALTER DATABASE %I SET %I = 3600000', current_database(), one); END LOOP; END $$`)
