@@ -113,9 +113,13 @@ services:
       NOTIFYD_AMQP_URLS: amqp://mailproof:${PASSWORD:?}@rabbitmq-1,amqp://mailproof:${PASSWORD:?}@rabbitmq-2,amqp://mailproof:${PASSWORD:?}@rabbitmq-3
       NOTIFYD_KAFKA_BROKERS: kafka:9092
       NOTIFYD_SMTP_ADDR: mail:1025
+      NOTIFYD_SMTP_TLS: "off" # only for the fake; a real server needs starttls or implicit
+      NOTIFYD_MAIL_FROM: tickets@example.test
+      NOTIFYD_UNSUBSCRIBE_URL: http://127.0.0.1:8082/unsubscribe
+      NOTIFYD_WEBHOOK_ADDR: :8082
       NOTIFYD_HTTP_ADDR: :8080
       NOTIFYD_HTTP_TOKEN: *password
-    ports: ["127.0.0.1:8081:8080"]
+    ports: ["127.0.0.1:8081:8080", "127.0.0.1:8082:8082"]
     depends_on:
       <<: *ready
       rabbitmq-1: {condition: service_healthy}

@@ -448,6 +448,7 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 		return err
 	}
 	if c.spec.System.bounceEmails {
+		cfg.Env["NOTIFYD_BOUNCE_ADDRESS"] = "tickets@example.test" // it opens the route
 		if err := c.passBounces(&opt); err != nil {
 			return err
 		}

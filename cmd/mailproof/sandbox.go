@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -174,6 +175,8 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 		return fmt.Errorf("up: %w", err)
 	}
 	system.Env[cfg.prefix()+"WEBHOOK_ADDR"] = cfg.webhooks
+	// A bounce address opens the route to which the SMTP fake posts.
+	system.Env[cfg.prefix()+"BOUNCE_ADDRESS"] = cmp.Or(os.Getenv(cfg.prefix()+"BOUNCE_ADDRESS"), "bounces@example.test")
 	if cfg.Backup {
 		backup, startErr := cfg.startProvider()
 		if startErr != nil {

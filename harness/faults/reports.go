@@ -23,6 +23,7 @@ var reportSettings = map[string]string{
 	"NOTIFYD_SES_WEBHOOK_PASSWORD": reportSecret, "NOTIFYD_POSTMARK_WEBHOOK_PASSWORD": reportSecret, "NOTIFYD_MAILGUN_WEBHOOK_KEY": reportSecret,
 	"NOTIFYD_RESEND_WEBHOOK_SECRET": "whsec_" + base64.StdEncoding.EncodeToString([]byte(reportSecret)),
 	"NOTIFYD_SENDGRID_WEBHOOK_KEY":  "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE9M9RveVY2mLZ3BVofMg5Gs8aR15iEMDZLMmQf4pOcHftfU0vAd3FKZ1lmjtaZq6Ink2oBvaiQqi7uDaZ3/wUwg==",
+	"NOTIFYD_BOUNCE_ADDRESS":        "tickets@example.test", // it opens the route for emails
 }
 
 // reportForms have a route, its words for a delivery and a complaint, and a body. Neither event changes a booking's status.

@@ -59,6 +59,8 @@ func (p *Pipeline) monolithdEnv() map[string]string {
 		"MONOLITHD_DATABASE_URL": p.serviceURL(p.databaseURL(monolithDB)),
 		"MONOLITHD_SMTP_ADDR":    p.cfg.SMTPAddr,
 		"MONOLITHD_HTTP_ADDR":    "127.0.0.1:0",
+		"MONOLITHD_HTTP_AUTH":    "loopback",
+		"MONOLITHD_MAIL_FROM":    "orders@example.test",
 	}
 	if p.cfg.ResendURL != "" {
 		env["MONOLITHD_TRANSPORT"], env["MONOLITHD_RESEND_URL"], env["MONOLITHD_RESEND_API_KEY"] = "resend", p.cfg.ResendURL, "re_harness"

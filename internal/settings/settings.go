@@ -36,7 +36,7 @@ var variables = sync.OnceValue(func() (all map[string]variable) {
 
 var (
 	// wiring matches the variables that hold an address, a name or a part of a login. Every installation has its own.
-	wiring = regexp.MustCompile(`_(URLS?|ADDR|BROKERS|TOPIC|GROUP|INSTANCE|FROM|TEMPLATES|FILE|USER|SID|API_KEY|CLIENT_ID|SCOPE)$`)
+	wiring = regexp.MustCompile(`_(URLS?|ADDR(ESS)?|BROKERS|TOPIC|GROUP|INSTANCE|FROM|TEMPLATES|FILE|USER|SID|API_KEY|HTTP_AUTH|CLIENT_ID|SCOPE)$`)
 	// runtimeSettings are read by Go itself, and hold no secret.
 	runtimeSettings = regexp.MustCompile(`^(GO(GC|MEMLIMIT|MAXPROCS|DEBUG|TRACEBACK|RACE|COVERDIR)|TZ|WALL_CLOCK_SHIFT)$`)
 	// librarySettings are read by libraries of the services, or by special builds.

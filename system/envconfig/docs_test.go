@@ -103,7 +103,7 @@ func settingsTable(t *testing.T, prefix string, variables []reflect.StructTag) s
 		value := tagOf(prefix, tag, "envDefault")
 		require.NotEmpty(t, doc, "%s%s has no help text", prefix, name)
 		require.NotRegexp(t, requirementCode, doc, "%s%s: say the fact, not the code of a requirement", prefix, name)
-		if tagOf(prefix, tag, "required") == "true" {
+		if tagOf(prefix, tag, "required") != "" {
 			value = "**required**"
 		} else if value != "" {
 			value = "`" + value + "`"

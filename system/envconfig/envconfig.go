@@ -3,7 +3,7 @@
 // tags:
 //
 //	env         the variable without the service's prefix; "-" for a field that is none
-//	required    "true" if it must be set, and not be empty
+//	required    "true" if it must be set, and not be empty; "to send" if the service checks that
 //	envDefault  its value when it is not set
 //	doc         its meaning
 //	zero        "allowed" for a number or duration that may be zero

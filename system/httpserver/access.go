@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -13,22 +14,50 @@ import (
 	"mailproof/system/internal/sendtoken"
 )
 
+// Auth says who may call the private routes of a server that has no token.
+type Auth string
+
+const (
+	// AuthToken admits nobody, as the zero value does.
+	AuthToken Auth = "token"
+	// AuthLoopback admits the programs on this machine, and so the clients of a proxy there that adds no header.
+	AuthLoopback Auth = "loopback"
+)
+
+// UnmarshalText reads the variable HTTP_AUTH.
+func (a *Auth) UnmarshalText(text []byte) error {
+	*a = Auth(text)
+	if *a != AuthToken && *a != AuthLoopback {
+		return errors.New("must be token or loopback")
+	}
+	return nil
+}
+
+// CheckAccess returns an error if nobody could call the private routes. prefix begins the service's variables.
+func CheckAccess(prefix, token string, auth Auth) error {
+	if token != "" || auth == AuthLoopback {
+		return nil
+	}
+	return fmt.Errorf("%[1]sHTTP_TOKEN: must be set with %[1]sHTTP_ADDR: openssl rand -hex 32 makes one; "+
+		"or set %[1]sHTTP_AUTH=loopback to admit every program on this machine, a proxy too", prefix)
+}
+
 // authorised lets a request through if all of this is true:
 //
 //   - No web page of another site sent it (http.CrossOriginProtection).
 //   - With a token: it has the header "Authorization: Bearer TOKEN". A send token counts only
 //     on a route that accepts those.
-//   - Without a token: it comes from this machine, not through a proxy, and names a
-//     loopback address as its host. A web page whose own host name leads to this
-//     machine (DNS rebinding) names that host.
+//   - Without a token: [Config.Auth] is [AuthLoopback], and it comes from this machine, not
+//     through a proxy, and names a loopback address as its host. A web page whose own host
+//     name leads to this machine (DNS rebinding) names that host.
 func (s *Server) authorised(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		sender, isSender := s.senderOf(r)
 		switch {
 		case s.origins.Check(r) != nil:
 			s.cfg.Refuse(w, http.StatusForbidden, "web pages of other sites must not call this service")
-		case s.cfg.Token == "" && !local(r):
-			s.cfg.Refuse(w, http.StatusForbidden, "without a token, only programs on this machine may call, at a loopback address: set "+
+		case s.cfg.Token == "" && !s.needsNoToken(r):
+			s.cfg.Refuse(w, http.StatusForbidden, "this request needs a token, and the service has none: set "+
 				s.cfg.TokenName+" and send the header Authorization: Bearer TOKEN")
 		case isSender && !sendtoken.Admit(r, sender):
 			s.cfg.Refuse(w, http.StatusForbidden, "the token of "+sender.Name+" can only post, read and cancel notifications")
@@ -60,6 +89,9 @@ func equal(token, secret string) bool {
 	got, want := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(secret)) // of equal length
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }
+
+// needsNoToken decides about a request to a server that has no token.
+func (s *Server) needsNoToken(r *http.Request) bool { return s.cfg.Auth == AuthLoopback && local(r) }
 
 func local(r *http.Request) bool {
 	client, err := netip.ParseAddrPort(r.RemoteAddr)

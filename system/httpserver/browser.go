@@ -22,8 +22,8 @@ func (s *Server) Browser(readToken string, serve func(w http.ResponseWriter, r *
 		switch {
 		case s.origins.Check(r) != nil:
 			refuse(w, http.StatusForbidden, "Nothing was done: web pages of other sites must not call this service.")
-		case s.cfg.Token == "" && !local(r):
-			refuse(w, http.StatusForbidden, "Without a token, this page opens only on its own machine, at a loopback address. Set "+s.cfg.TokenName+".")
+		case s.cfg.Token == "" && !s.needsNoToken(r):
+			refuse(w, http.StatusForbidden, "This page needs a token, and the service has none. Set "+s.cfg.TokenName+".")
 		case s.cfg.Token != "" && !known:
 			w.Header().Set("WWW-Authenticate", `Basic realm="your name, and the token as password", charset="UTF-8"`)
 			refuse(w, http.StatusUnauthorized, "Sign in with your own name, and with the support token or "+s.cfg.TokenName+" as the password.")

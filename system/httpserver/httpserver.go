@@ -62,9 +62,10 @@ func connections() int {
 
 type Config struct {
 	Addr string
-	// Token that a caller of a private route must send. If it is empty, only
-	// programs on this machine may call. See [CheckToken].
+	// Token that a caller of a private route must send. See [CheckToken].
 	Token string
+	// Auth decides while Token is empty.
+	Auth Auth
 	// TokenName is the variable that sets Token; refused callers read it.
 	TokenName string
 	// SendTokens, as "NAME:PREFIX:TOKEN,…", reach only the routes of notifications, with keys of their prefix.
@@ -102,9 +103,6 @@ func Listen(ctx context.Context, cfg Config) (*Server, error) {
 		cfg.OnPanic = func(_ context.Context, task string, err error) {
 			cfg.Log.Error("request failed by a panic", "task", task, "error", err)
 		}
-	}
-	if host, _, _ := net.SplitHostPort(cfg.Addr); cfg.Token == "" && cfg.TokenName != "" && !Loopback(host) {
-		cfg.Log.Warn("without a token, only programs on this machine may call", "addr", l.Addr().String(), "set", cfg.TokenName)
 	}
 	return &Server{
 		cfg: cfg, requests: make(chan struct{}, cmp.Or(cfg.AtOnce, maxRequests)), timeout: requestTimeout, senders: senders,

@@ -2,6 +2,7 @@ package httpserver
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -42,6 +43,7 @@ func start(t *testing.T, cfg Config, timeout time.Duration) *site {
 func listen(t *testing.T, cfg Config) *Server {
 	t.Helper()
 	cfg.Addr, cfg.Log, cfg.TokenName = "127.0.0.1:0", slog.New(slog.DiscardHandler), "X_TOKEN"
+	cfg.Auth = cmp.Or(cfg.Auth, AuthLoopback)
 	cfg.Refuse = func(w http.ResponseWriter, status int, reason string) { JSON(w, status, reason) }
 	s, err := Listen(t.Context(), cfg)
 	require.NoError(t, err)

@@ -5,7 +5,7 @@ import "net/http"
 // Reason words an error for a route that needs no token. Only a caller with full access gets the error's own text,
 // which may name a user or an address.
 func (s *Server) Reason(r *http.Request, err error) string {
-	hasFullAccess := local(r)
+	hasFullAccess := s.needsNoToken(r)
 	if s.cfg.Token != "" {
 		hasFullAccess = hasToken(r, s.cfg.Token)
 	}

@@ -25,7 +25,8 @@ const (
 type RendererConfig struct {
 	From string // see [ParseFrom]; its domain is that of the Message-IDs
 	// UnsubscribeURL is where the recipient of a marketing email ends the
-	// subscription, https; default /unsubscribe at the domain of From.
+	// subscription, https. Without it no campaign is accepted; a preview, and the emails
+	// of a campaign that is already queued, then link to /unsubscribe at the domain of From.
 	UnsubscribeURL string
 	Signer         LinkSigner // nil: the links to unsubscribe have no signature
 	Templates      *Templates // nil: the built-in ones

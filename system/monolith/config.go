@@ -2,7 +2,6 @@ package monolith
 
 import (
 	"fmt"
-	"os"
 	"time"
 
 	"mailproof/system/delivery"
@@ -23,13 +22,23 @@ type Config struct {
 
 	Poll  time.Duration `env:"POLL" envDefault:"1s" doc:"how often idle workers look without a wake-up: for retries, lost wake-ups, and emails whose worker died"`
 	Sweep time.Duration `env:"SWEEP" envDefault:"1m" doc:"how often to look for emails that no worker may send, and for missing alerts"`
-
-	loadedWorkers int // Workers, if Load has chosen MaxWorkers
 }
 
 // Load reads the environment, or vars if not nil. The error names every variable that is
 // missing or wrong.
 func Load(vars map[string]string) (Config, error) {
+	vars = envconfig.Copy(vars)
+	c, problems := readConfig(vars)
+	return c, envconfig.Join(Prefix, append(problems, c.MissingToRun(vars)...))
+}
+
+// LoadForCommand is [Load] for a command that sends no email and serves no route.
+func LoadForCommand() (Config, error) {
+	c, problems := readConfig(envconfig.Copy(nil))
+	return c, envconfig.Join(Prefix, problems)
+}
+
+func readConfig(vars map[string]string) (Config, []error) {
 	c, problems := envconfig.Read[Config](Prefix, vars)
 	c.Program = wiring.Monolithd
 	if c.Policy == "" {
@@ -37,7 +46,7 @@ func Load(vars map[string]string) (Config, error) {
 	}
 	if len(problems) == 0 {
 		if c.MaxWorkers == 0 {
-			c.MaxWorkers, c.loadedWorkers = defaultMaxWorkers(c.Workers, vars), c.Workers
+			c.MaxWorkers = defaultMaxWorkers(c.Workers, vars)
 		}
 		problems = c.problems()
 	}
@@ -47,26 +56,18 @@ func Load(vars map[string]string) (Config, error) {
 			problems = append(problems, err)
 		}
 	}
-	return c, envconfig.Join(Prefix, problems)
+	return c, problems
 }
 
 // defaultMaxWorkers keeps the number that an operator has set: it may be all that the provider allows.
 func defaultMaxWorkers(workers int, vars map[string]string) int {
-	if vars[Prefix+"WORKERS"] != "" || vars == nil && os.Getenv(Prefix+"WORKERS") != "" {
+	if vars[Prefix+"WORKERS"] != "" {
 		return workers
 	}
 	return defaultGrowth
 }
 
 const defaultGrowth = 128
-
-// maxWorkers also holds for a Config that Load has not made, and keeps the number of a program that has changed only Workers.
-func (c Config) maxWorkers() int {
-	if changed := c.loadedWorkers != 0 && c.Workers != c.loadedWorkers; changed && c.MaxWorkers == defaultGrowth {
-		return c.Workers
-	}
-	return max(c.Workers, c.MaxWorkers)
-}
 
 func (c Config) problems() []error {
 	out := envconfig.AboveZero(Prefix, c)

@@ -20,7 +20,7 @@ var errNoTables = errors.New("the database lacks the tables of monolithd: check 
 
 // Operate runs do for a command.
 func Operate(ctx context.Context, cfg Config, log *slog.Logger, do func(context.Context, Operator) error) error {
-	s, err := New(cfg, log)
+	s, err := build(cfg, log)
 	if err != nil {
 		return err
 	}

@@ -149,6 +149,7 @@ func TestSettingsOfResendAreChecked(t *testing.T) {
 	t.Parallel()
 	load := func(name, value string) (Config, error) {
 		vars := map[string]string{Prefix + "DATABASE_URL": "postgres://x", Prefix + "TRANSPORT": "resend", Prefix + "RESEND_API_KEY": "re_1"}
+		vars[Prefix+"MAIL_FROM"] = "orders@example.test"
 		vars[Prefix+name] = value
 		return Load(vars)
 	}
@@ -168,6 +169,7 @@ func TestSettingsOfSMTPAreChecked(t *testing.T) {
 	t.Parallel()
 	vars := map[string]string{
 		Prefix + "DATABASE_URL": "postgres://x", Prefix + "SMTP_ADDR": "mail.example.test:25", Prefix + "SMTP_USER": "shop", Prefix + "SMTP_PASSWORD": "in the clear",
+		Prefix + "SMTP_TLS": "off", Prefix + "MAIL_FROM": "orders@example.test",
 	}
 	_, err := Load(vars)
 	require.ErrorContains(t, err, "TLS")

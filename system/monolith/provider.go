@@ -14,7 +14,7 @@ import (
 
 // connectionNames gives each attempt in progress a name of its own in the mail server's log.
 func (c Config) connectionNames() []string {
-	names := make([]string, c.maxWorkers()+c.SlowSends)
+	names := make([]string, c.MaxWorkers+c.SlowSends)
 	for i := range names {
 		names[i] = fmt.Sprintf("monolithd-%s.%d", c.Instance, i+1)
 	}

@@ -31,7 +31,7 @@ import (
 
 // A service migrates the empty database once, and each test gets a copy.
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(ctx context.Context, url string) error {
-	cfg, err := Load(map[string]string{Prefix + "DATABASE_URL": url, Prefix + "SMTP_ADDR": "127.0.0.1:1"})
+	cfg, err := Load(map[string]string{Prefix + "DATABASE_URL": url, Prefix + "SMTP_ADDR": "127.0.0.1:1", Prefix + "MAIL_FROM": "orders@example.test"})
 	if err != nil {
 		return err
 	}
@@ -80,6 +80,7 @@ func newShop(t *testing.T, vars map[string]string, rules ...smtp.Builder) *shop 
 	s := &shop{t: t, mail: smtp.New(t, rules...), db: servers.NewDatabase(t), log: &log{}}
 	env := map[string]string{
 		"DATABASE_URL": s.db, "SMTP_ADDR": s.mail.Addr(), "RETRY_DELAYS": "50ms", "SEND_DEADLINE": "5m", "LEASE": "10m", "POLL": "50ms", "SWEEP": "50ms",
+		"MAIL_FROM": "orders@example.test", "HTTP_AUTH": "loopback",
 	}
 	for name, value := range vars {
 		env[name] = value
@@ -565,7 +566,7 @@ func TestConfigurationIsChecked(t *testing.T) {
 	for _, name := range []string{"MONOLITHD_DATABASE_URL", "MONOLITHD_SMTP_ADDR", "MONOLITHD_WORKER:"} {
 		require.ErrorContains(t, err, name)
 	}
-	good := map[string]string{"MONOLITHD_DATABASE_URL": "postgres://x", "MONOLITHD_SMTP_ADDR": "x:25"}
+	good := map[string]string{"MONOLITHD_DATABASE_URL": "postgres://x", "MONOLITHD_SMTP_ADDR": "localhost:25", "MONOLITHD_MAIL_FROM": "a@example.test"}
 	cfg, err := Load(good)
 	require.NoError(t, err)
 	require.Equal(t, []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute, 15 * time.Minute}, cfg.RetryDelays)

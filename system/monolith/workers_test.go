@@ -17,7 +17,7 @@ func TestMaxWorkers(t *testing.T) {
 		workers, maxWorkers string
 		want                int // 0: refused
 	}{{want: 128}, {workers: "8", want: 8}, {workers: "200", want: 200}, {"4", "50", 50}, {"", "20", 20}, {"", "7", 0}, {"", "1001", 0}, {"", "-1", 0}} {
-		vars := map[string]string{"MONOLITHD_DATABASE_URL": "postgres://x", "MONOLITHD_SMTP_ADDR": "x:25"}
+		vars := map[string]string{"MONOLITHD_DATABASE_URL": "postgres://x", "MONOLITHD_SMTP_ADDR": "localhost:25", "MONOLITHD_MAIL_FROM": "a@example.test"}
 		vars["MONOLITHD_WORKERS"], vars["MONOLITHD_MAX_WORKERS"] = c.workers, c.maxWorkers
 		cfg, err := Load(vars)
 		if c.want == 0 {
@@ -27,17 +27,6 @@ func TestMaxWorkers(t *testing.T) {
 		require.NoError(t, err, c)
 		require.Equal(t, c.want, cfg.MaxWorkers, c)
 	}
-}
-
-func TestAProgramThatSetsWorkersKeepsItsNumber(t *testing.T) {
-	t.Parallel()
-	cfg, err := Load(map[string]string{"MONOLITHD_DATABASE_URL": "postgres://x", "MONOLITHD_SMTP_ADDR": "x:25"})
-	require.NoError(t, err)
-	require.Equal(t, 128, cfg.maxWorkers())
-	cfg.Workers = 2
-	require.Equal(t, 2, cfg.maxWorkers())
-	cfg.MaxWorkers = 20
-	require.Equal(t, 20, cfg.maxWorkers())
 }
 
 // The orders wait before the start. Only the first notification wakes a worker.

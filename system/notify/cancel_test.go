@@ -69,7 +69,7 @@ func (s invoices) sendAgain(r delivery.Row) error {
 // serve returns the URL that a key is appended to.
 func (s invoices) serve() string {
 	t := s.t
-	server, err := httpserver.Listen(t.Context(), httpserver.Config{Addr: "127.0.0.1:0", Log: s.log})
+	server, err := httpserver.Listen(t.Context(), httpserver.Config{Addr: "127.0.0.1:0", Auth: httpserver.AuthLoopback, Log: s.log})
 	require.NoError(t, err)
 	mux := http.NewServeMux()
 	s.requests.Routes(mux, server)

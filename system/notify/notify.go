@@ -183,7 +183,8 @@ type service struct {
 	readiness          *readiness.Watch
 	smsOrigins         []smsOrigin
 	memory             *memory.Limit
-	renderer           *mail.Renderer
+	templates          *mail.Templates
+	renderer           *mail.Renderer // nil in a command, which has no lanes
 	links              *unsubscribe.Links
 	bounces            *bounce.Service
 }
@@ -205,6 +206,12 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	defer s.close()
 	defer s.depth.Close()
 	defer s.sampler.close()
+	if s.renderer, err = newRenderer(cfg, s.templates, s.links, log); err != nil {
+		return err
+	}
+	if err := s.addLanes(); err != nil {
+		return err
+	}
 	webhooks, webhookAddr, err := s.webhooks(ctx)
 	if err != nil {
 		return err
@@ -217,7 +224,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	defer closePage()
 	side, err := admin.Listen(ctx, admin.Config{
 		HTTP: httpserver.Config{
-			Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, SendTokens: cfg.SendTokens, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.shared().Failed, Log: log,
+			Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, Auth: cfg.HTTPAuth, SendTokens: cfg.SendTokens, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.shared().Failed, Log: log,
 		},
 		Requests: s.requests, Page: page,
 		Registry: s.metrics.Registry, Checks: adminChecks(s.readiness.Checks), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
@@ -375,9 +382,10 @@ func (s *service) lanesUp() bool {
 	return true
 }
 
+// build makes what the service and the commands have in common: everything but the lanes.
 func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, error) {
 	links := &unsubscribe.Links{Keys: cfg.UnsubscribeKeys(), Unsigned: cfg.UnsubscribeUnsigned}
-	renderer, err := newRenderer(cfg, links, log)
+	templates, err := cfg.LoadTemplates()
 	if err != nil {
 		return nil, err
 	}
@@ -399,7 +407,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	}
 	s := &service{
 		cfg: cfg, log: log, metrics: metrics.New(), pool: pool, store: delivery.New(pool, cfg.Delivery()),
-		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()), bridgePool: bridgePool, renderer: renderer,
+		marketingPool: marketing, marketingStore: delivery.New(marketing, cfg.Delivery()), bridgePool: bridgePool, templates: templates,
 	}
 	s.database = database
 	s.links, links.DB = links, pool
@@ -427,7 +435,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	// The budget uses the tickets' pool, so that a campaign cannot make a ticket wait for its place.
 	s.budget = s.shared().NewBudget(cfg.ProviderDailyQuota, cfg.ProviderDailyReserve)
 	s.account = worker.NewAccount(s.budget)
-	s.accounts = s.shared().NewAccounts(marketingLogin(cfg))
+	s.accounts = s.shared().NewAccounts(cfg.MarketingLogin())
 	s.smsOrigins = s.newSMSOrigins()
 	s.memory = memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool})
 	s.sampler = newSampler(s)
@@ -445,10 +453,6 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 			return nil, err
 		}
 		prometheus.WrapRegistererWithPrefix("notifyd_", s.metrics.Registry).MustRegister(outbox.NewCollector(pool, s.relay))
-	}
-	if err := s.addLanes(); err != nil {
-		s.close()
-		return nil, err
 	}
 	return s, nil
 }
@@ -611,7 +615,7 @@ func (s *service) operator() dlq.Operator {
 func (s *service) campaigns() *campaign.Service {
 	return campaign.New(campaign.Config{
 		Store: s.marketingStore, Reports: webhook.Reports{DB: s.marketingPool}, Messages: s.marketingMessages, Retry: s.retry, Metrics: s.metrics, Log: s.log, IsDataError: delivery.IsDataError,
-		Templates: s.renderer.Templates(), Suppressions: s.marketingStore, Warning: unsubscribe.Guessed(s.cfg.UnsubscribeURL),
+		Templates: s.templates, Suppressions: s.marketingStore, Refusal: unsubscribe.CheckURLIsSet(s.cfg.UnsubscribeURL),
 		// Two confirm timeouts leave time to repeat a publish once.
 		Step: 2 * s.cfg.ConfirmTimeout,
 	})

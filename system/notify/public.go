@@ -78,11 +78,8 @@ func (s *service) withUnsubscribe(l *httpserver.Server, others http.Handler) htt
 	})
 }
 
-// warnOfLinks logs what is wrong with the unsubscribe links: at the start, and of unsigned ones each day.
+// warnOfLinks logs, at the start and each day, if unsigned unsubscribe links are accepted for too long.
 func (s *service) warnOfLinks(ctx context.Context) {
-	if warning := unsubscribe.Guessed(s.cfg.UnsubscribeURL); warning != "" && s.cfg.MarketingConsumers > 0 {
-		s.log.Warn(warning)
-	}
 	unsigned := func(ctx context.Context) error {
 		return s.retry.Do(ctx, "check unsigned links", nil, func(ctx context.Context) error {
 			warning, err := s.links.Overdue(ctx)

@@ -63,7 +63,7 @@ func (s *service) senderOf(t contract.MailType, connections int) (mail.EmailSend
 // configureRequests returns the settings of the intake, without its database.
 func (s *service) configureRequests() request.Config {
 	cfg := request.Config{
-		Templates: s.renderer.Templates(), Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
+		Templates: s.templates, Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
 		Wake: s.wakes.wake,
 	}
 	if !s.cfg.SendsSMS() {

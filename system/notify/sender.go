@@ -8,7 +8,6 @@ import (
 	"log/slog"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/suppressions"
 	"mailproof/system/mail"
@@ -32,15 +31,6 @@ func newSender(cfg config.Config, t contract.MailType, connections int) (mail.Em
 	return cfg.Sender(connectionNames(cfg, t.Lane(), connections))
 }
 
-// marketingLogin is the separate account for campaigns.
-func marketingLogin(c config.Config) failover.Login {
-	return failover.Login{
-		Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS,
-		Settings: mail.SMTPSettings{SMTPHelo: c.SMTPHelo},
-		Limits:   budget.Limits{Rate: c.MarketingSMTPRate, DailyQuota: c.MarketingSMTPDailyQuota, Reserve: -1},
-	}
-}
-
 // relays uses the connections of a lane, so that a campaign's bad addresses take none of the tickets'.
 func (s *service) relays(t contract.MailType) suppressions.Relays {
 	process := s.shared()
@@ -48,7 +38,7 @@ func (s *service) relays(t contract.MailType) suppressions.Relays {
 		process.Pool = s.marketingPool
 		process.Alerts = s.marketingAlerts
 	}
-	return process.Relays(marketingLogin(s.cfg))
+	return process.Relays(s.cfg.MarketingLogin())
 }
 
 // providersOf returns those of a lane, the preferred one first.
@@ -67,14 +57,10 @@ func (s *service) providersOf(t contract.MailType, connections int) ([]worker.Pr
 
 // CheckLogins logs in at each SMTP account, if there are several, and prints the results. Only a rejection is an error.
 func CheckLogins(ctx context.Context, out io.Writer, cfg config.Config) error {
-	return cfg.CheckLogins(ctx, out, marketingLogin(cfg))
+	return cfg.CheckLogins(ctx, out, cfg.MarketingLogin())
 }
 
-func newRenderer(cfg config.Config, links mail.LinkSigner, log *slog.Logger) (*mail.Renderer, error) {
-	templates, err := cfg.LoadTemplates()
-	if err != nil {
-		return nil, err
-	}
+func newRenderer(cfg config.Config, templates *mail.Templates, links mail.LinkSigner, log *slog.Logger) (*mail.Renderer, error) {
 	return mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, UnsubscribeURL: cfg.UnsubscribeURL, Signer: links, Templates: templates, Log: log})
 }
 
@@ -83,7 +69,7 @@ func newRenderer(cfg config.Config, links mail.LinkSigner, log *slog.Logger) (*m
 func Check(cfg config.Config) error {
 	err := cfg.CheckSending()
 	if err == nil {
-		_, err = newRenderer(cfg, nil, nil)
+		_, err = newRenderer(cfg, nil, nil, nil)
 	}
 	var secretErr error
 	if cfg.ResendWebhookSecret != "" {

@@ -65,6 +65,7 @@ func loadDefaults(t *testing.T) {
 	}
 	for name, value := range map[string]string{
 		"DATABASE_URL": "postgres://unused", "AMQP_URLS": "amqp://unused", "KAFKA_BROKERS": "unused:1", "SMTP_ADDR": "127.0.0.1:1",
+		"MAIL_FROM": "tickets@example.test",
 	} {
 		t.Setenv(config.Prefix+name, value)
 	}

@@ -19,6 +19,7 @@ const (
 // wrongSettings are those of both services. "config" connects to nothing.
 func wrongSettings() []wrongSetting {
 	return []wrongSetting{
+		{"SMTP_ADRESS=127.0.0.1:25", "SMTP_ADRESS"},
 		{"MAIL_FROM=shop", "MAIL_FROM"},
 		{"MAIL_FROM=shop@bücher.test", "ASCII"},
 		{"MAIL_FROM=" + strings.Repeat("n", 201) + "<shop@example.test>", "MAIL_FROM"},
@@ -100,8 +101,6 @@ func ChangeSettings(ctx context.Context, p *Person) {
 	all := wrongSettings()
 	if p.pipeline() {
 		all = append(all, wrongPipelineSettings()...)
-	} else {
-		all = append(all, wrongSetting{"SMTP_ADRESS=127.0.0.1:25", "SMTP_ADRESS"}) // notifyd only warns
 	}
 	for _, wrong := range all {
 		settings := map[string]string{}

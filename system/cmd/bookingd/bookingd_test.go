@@ -73,7 +73,7 @@ func TestServe(t *testing.T) {
 	url := servers.NewDatabase(t)
 	before := goleak.IgnoreCurrent()
 	cfg, err := load(map[string]string{
-		"BOOKINGD_DATABASE_URL": url, "BOOKINGD_KAFKA_BROKERS": broker.ListenAddrs()[0], "BOOKINGD_INSTANCE": "t",
+		"BOOKINGD_DATABASE_URL": url, "BOOKINGD_KAFKA_BROKERS": broker.ListenAddrs()[0], "BOOKINGD_INSTANCE": "t", "BOOKINGD_HTTP_AUTH": "loopback",
 		"BOOKINGD_KAFKA_SASL": login.KafkaSASL, "BOOKINGD_KAFKA_USER": login.KafkaUser, "BOOKINGD_KAFKA_PASSWORD": login.KafkaPassword,
 	})
 	require.NoError(t, err)
@@ -163,6 +163,7 @@ func TestServeRefusesATakenAddress(t *testing.T) {
 	t.Parallel()
 	cfg, err := load(map[string]string{
 		"BOOKINGD_DATABASE_URL": servers.NewDatabase(t), "BOOKINGD_RELAY": "off", "BOOKINGD_MAIL_EVENTS_TOPIC": "off", "BOOKINGD_HTTP_ADDR": "192.0.2.1:1",
+		"BOOKINGD_HTTP_AUTH": "loopback",
 	})
 	require.NoError(t, err)
 	err = serve(t.Context(), cfg, slog.New(slog.DiscardHandler))

@@ -23,11 +23,12 @@ type config struct {
 	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" envDefault:"5s" doc:"time limit of one database statement"`
 	RequestTimeout   time.Duration `env:"REQUEST_TIMEOUT" envDefault:"10s" doc:"time limit of one request, even if the client disconnects"`
 
-	HTTPAddr  string        `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"bookings, health and metrics"`
-	HTTPToken string        `env:"HTTP_TOKEN" secret:"all" doc:"token that clients send to read or change bookings; empty: only programs on this machine may"`
-	Instance  string        `env:"INSTANCE" envDefault:"1" doc:"name of this process in logs, Postgres and Kafka; unique per process and the same after a restart"`
-	Drain     time.Duration `env:"DRAIN" envDefault:"10s" doc:"after SIGTERM, time to finish the requests, and then the same for the relay's last batch"`
-	LogLevel  slog.Level    `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
+	HTTPAddr  string          `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" doc:"bookings, health and metrics"`
+	HTTPToken string          `env:"HTTP_TOKEN" secret:"all" doc:"token that clients send to read or change bookings; must be set with HTTP_ADDR, unless HTTP_AUTH is loopback"`
+	HTTPAuth  httpserver.Auth `env:"HTTP_AUTH" envDefault:"token" doc:"who may call while HTTP_TOKEN is empty: with token, nobody; with loopback, every program on this machine, a proxy too"`
+	Instance  string          `env:"INSTANCE" envDefault:"1" doc:"name of this process in logs, Postgres and Kafka; unique per process and the same after a restart"`
+	Drain     time.Duration   `env:"DRAIN" envDefault:"10s" doc:"after SIGTERM, time to finish the requests, and then the same for the relay's last batch"`
+	LogLevel  slog.Level      `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
 
 	KafkaTopic  string        `env:"KAFKA_TOPIC" envDefault:"booking.events" doc:"topic of the events"`
 	NotifyEvery time.Duration `env:"NOTIFY_EVERY" envDefault:"10ms" doc:"minimum time between two notifications of the relay"`
@@ -52,6 +53,16 @@ type config struct {
 // load reads the environment, or vars if not nil. The error names every missing,
 // invalid or unknown variable.
 func load(vars map[string]string) (config, error) {
+	vars = envconfig.Copy(vars)
+	c, problems := envconfig.Read[config](prefix, vars)
+	if err := httpserver.CheckAccess(prefix, c.HTTPToken, c.HTTPAuth); err != nil && vars[prefix+"HTTP_ADDR"] != "" {
+		problems = append(problems, err)
+	}
+	return c, envconfig.Join(prefix, append(problems, c.problems()...))
+}
+
+// loadForCommand is [load] for a command, which serves no route.
+func loadForCommand(vars map[string]string) (config, error) {
 	c, problems := envconfig.Read[config](prefix, vars)
 	return c, envconfig.Join(prefix, append(problems, c.problems()...))
 }

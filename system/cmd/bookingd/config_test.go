@@ -59,3 +59,16 @@ func TestARetiredVariableStopsTheServiceAndItsMigration(t *testing.T) {
 	_, err = loadDatabaseURL(vars)
 	require.ErrorContains(t, err, want)
 }
+
+func TestAnAddressNeedsATokenOrLoopback(t *testing.T) {
+	t.Parallel()
+	vars := map[string]string{prefix + "DATABASE_URL": "postgres://db.test/b", prefix + "KAFKA_BROKERS": "k.test:9092", prefix + "HTTP_ADDR": ":8080"}
+	_, err := load(vars)
+	require.ErrorContains(t, err, "BOOKINGD_HTTP_TOKEN: must be set")
+	_, err = loadForCommand(vars)
+	require.NoError(t, err)
+	_, err = loadWith("HTTP_ADDR", ":8080", "HTTP_TOKEN", "0123456789abcdef")
+	require.NoError(t, err)
+	_, err = loadWith("HTTP_ADDR", ":8080", "HTTP_AUTH", "loopback")
+	require.NoError(t, err)
+}

@@ -20,7 +20,7 @@ import (
 
 // openForCommand reads the environment of the service and connects.
 func openForCommand() (config, *pgxpool.Pool, error) {
-	cfg, err := load(nil)
+	cfg, err := loadForCommand(nil)
 	if err != nil {
 		return cfg, nil, err
 	}

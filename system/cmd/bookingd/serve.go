@@ -52,7 +52,7 @@ func serve(ctx context.Context, cfg config, log *slog.Logger) error {
 	ready := readiness(pool)
 	reg := registry(pool, relay)
 	server, err := httpserver.Listen(ctx, httpserver.Config{
-		Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, TokenName: prefix + "HTTP_TOKEN", Refuse: booking.Refuse, Log: log, AtOnce: int(cfg.Pool),
+		Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, Auth: cfg.HTTPAuth, TokenName: prefix + "HTTP_TOKEN", Refuse: booking.Refuse, Log: log, AtOnce: int(cfg.Pool),
 	})
 	if err != nil {
 		return fmt.Errorf("%sHTTP_ADDR: %w", prefix, err)

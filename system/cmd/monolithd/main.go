@@ -94,13 +94,18 @@ func load() (monolith.Config, error) {
 	return cfg, errors.Join(err, failpoint.Check())
 }
 
+func loadForCommand() (monolith.Config, error) {
+	cfg, err := monolith.LoadForCommand()
+	return cfg, errors.Join(err, failpoint.Check())
+}
+
 func retention() (time.Duration, error) {
-	cfg, err := load()
+	cfg, err := loadForCommand()
 	return cfg.Retention, err
 }
 
 func openProviders(cmd *cobra.Command, do func(context.Context, failover.Store) error) error {
-	if cfg, err := load(); err == nil && cfg.BackupSMTPAddr == "" {
+	if cfg, err := loadForCommand(); err == nil && cfg.BackupSMTPAddr == "" {
 		return errors.New(monolith.Prefix + "BACKUP_SMTP_ADDR is not set, so there is only one provider")
 	}
 	return open(func(o monolith.Operator) failover.Store { return failover.Store{DB: o.Dead().DB} })(cmd, do)
@@ -109,7 +114,7 @@ func openProviders(cmd *cobra.Command, do func(context.Context, failover.Store) 
 // open gives a command its part of the operator. The result of a command is on stdout, so the log is on stderr.
 func open[T any](part func(monolith.Operator) T) mailcmd.Open[T] {
 	return func(cmd *cobra.Command, do func(context.Context, T) error) error {
-		cfg, err := load()
+		cfg, err := loadForCommand()
 		if err != nil {
 			return err
 		}

@@ -105,7 +105,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 		if err != nil {
 			return fmt.Errorf(config.Prefix+"TEMPLATES: %w", err)
 		}
-		cfg := campaign.Config{Templates: templates, Warning: unsubscribe.Guessed(os.Getenv(config.Prefix + "UNSUBSCRIBE_URL"))}
+		cfg := campaign.Config{Templates: templates, Refusal: unsubscribe.CheckURLIsSet(os.Getenv(config.Prefix + "UNSUBSCRIBE_URL"))}
 		// Only the counts of the known and the suppressed addresses need a server.
 		if url := os.Getenv(config.Prefix + "DATABASE_URL"); url != "" {
 			pool, err := notify.Pool(signalled, config.Config{Settings: wiring.Settings{DatabaseURL: url, Instance: "dry-run", Pool: 1}})

@@ -206,7 +206,7 @@ func TestCampaignDryRunNeedsNoServer(t *testing.T) {
 	cmd.SetErr(&stderr)
 	require.Error(t, cmd.ExecuteContext(t.Context()))
 	require.Regexp(t, "^line 3: .*\nline 5: .*\n$", stderr.String())
-	warning := regexp.MustCompile(`"NOTIFYD_UNSUBSCRIBE_URL is not set.*"`).FindString(out.String())
+	warning := regexp.MustCompile(`"sending will be refused: NOTIFYD_UNSUBSCRIBE_URL is not set.*"`).FindString(out.String())
 	require.JSONEq(t, `{"campaign":"spring","read":2,"new":2,"known":0,"dry_run":true,"bad":2,"warnings":[`+warning+`]}`, out.String())
 }
 

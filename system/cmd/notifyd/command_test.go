@@ -23,7 +23,8 @@ func TestConfigCommandPrintsEveryVariable(t *testing.T) {
 	t.Setenv("NOTIFYD_DATABASE_URL", "postgres://app:secret@db.example.test/mail")
 	t.Setenv("NOTIFYD_AMQP_URLS", "amqp://app:secret@q.example.test")
 	t.Setenv("NOTIFYD_KAFKA_BROKERS", "k.example.test:9092")
-	t.Setenv("NOTIFYD_SMTP_ADDR", "smtp.example.test:25")
+	t.Setenv("NOTIFYD_SMTP_ADDR", "127.0.0.1:25")
+	t.Setenv("NOTIFYD_MAIL_FROM", "shop@example.test")
 	out, err := run(t, "config")
 	require.NoError(t, err)
 	for _, v := range envconfig.Vars(config.Prefix, config.Config{}) {

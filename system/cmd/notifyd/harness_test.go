@@ -141,6 +141,8 @@ func newPlaceOn(t *testing.T, database string, opt smtp.Options) *place {
 			"NOTIFYD_KAFKA_SESSION_TIMEOUT": "6s",
 			"NOTIFYD_UNSUBSCRIBE_URL":       "https://example.test/unsubscribe",
 			"NOTIFYD_SMTP_ADDR":             server.Addr(),
+			"NOTIFYD_MAIL_FROM":             "tickets@example.test",
+			"NOTIFYD_HTTP_AUTH":             "loopback",
 			"NOTIFYD_WEBHOOK_ADDR":          "127.0.0.1:0",
 			"NOTIFYD_RETRY_DELAYS":          "200ms,400ms,800ms",
 			// Off: no test here needs the net, and none may be saved by it.

@@ -19,7 +19,7 @@ func TestSendTokenOutcomeTopicAndPurge(t *testing.T) {
 	maps.Copy(p.env, map[string]string{
 		"NOTIFYD_HTTP_TOKEN": "token-of-the-operators", "NOTIFYD_SEND_TOKENS": "login:code-:" + requestToken,
 		"NOTIFYD_REQUEST_EVENTS_TOPIC": p.env["NOTIFYD_MAIL_EVENTS_TOPIC"], "NOTIFYD_MAIL_EVENTS_TOPIC": "off",
-		"NOTIFYD_SWEEPER_INTERVAL": "100ms", "NOTIFYD_UNSUBSCRIBE_URL": "", "NOTIFYD_UNSUBSCRIBE_UNSIGNED": "all",
+		"NOTIFYD_SWEEPER_INTERVAL": "100ms", "NOTIFYD_UNSUBSCRIBE_UNSIGNED": "all",
 	})
 	p.exec(`UPDATE goose_delivery SET tstamp = tstamp - interval '61 days'`)
 	n := p.start(nil)
@@ -47,6 +47,5 @@ func TestSendTokenOutcomeTopicAndPurge(t *testing.T) {
 	p.exec(`UPDATE parked_events SET decided_at = decided_at - interval '9 days'`)
 	awaitOne(`parked_events WHERE body = ''`)
 
-	require.Contains(t, n.text(), "NOTIFYD_UNSUBSCRIBE_URL is not set")
 	require.Contains(t, n.text(), "NOTIFYD_UNSUBSCRIBE_UNSIGNED=none")
 }

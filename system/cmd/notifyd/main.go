@@ -75,7 +75,7 @@ func command(out io.Writer) *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withConfig(out, func(cfg config.Config, log *slog.Logger) error {
+			return withConfig(out, config.Load, func(cfg config.Config, log *slog.Logger) error {
 				return notify.Run(cmd.Context(), cfg, log)
 			})
 		},
@@ -90,7 +90,7 @@ func command(out io.Writer) *cobra.Command {
 		&cobra.Command{
 			Use: "migrate", Short: "Create or update the tables", Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error {
-				return withConfig(out, func(cfg config.Config, log *slog.Logger) error {
+				return withConfig(out, config.LoadForCommand, func(cfg config.Config, log *slog.Logger) error {
 					return notify.Migrate(cmd.Context(), cfg, log)
 				})
 			},
@@ -121,11 +121,11 @@ func command(out io.Writer) *cobra.Command {
 
 func helpOnly(cmd *cobra.Command, args []string) error { return mailcmd.HelpOnly(cmd, args) }
 
-func withConfig(out io.Writer, f func(config.Config, *slog.Logger) error) error {
+func withConfig(out io.Writer, load func() (config.Config, error), f func(config.Config, *slog.Logger) error) error {
 	if err := failpoint.Check(); err != nil {
 		return err
 	}
-	cfg, err := config.Load()
+	cfg, err := load()
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func operate[T any](
 	if err := failpoint.Check(); err != nil {
 		return err
 	}
-	cfg, err := config.Load()
+	cfg, err := config.LoadForCommand()
 	if err != nil {
 		return err
 	}

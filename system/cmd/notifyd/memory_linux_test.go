@@ -87,7 +87,7 @@ func startMeasured(b *testing.B, program string, settings []string) (pid int) {
 	b.Cleanup(func() { _ = server.Close() })
 	templates, service := b.TempDir(), filepath.Base(program)
 	require.NoError(b, os.WriteFile(filepath.Join(templates, "scan.en.txt"), []byte(`{{define "subject"}}Scan{{end}}{{define "body"}}Attached.{{end}}`), 0o600))
-	settings = append(settings, "SMTP_ADDR="+server.Addr(), "TEMPLATES="+templates)
+	settings = append(settings, "SMTP_ADDR="+server.Addr(), "TEMPLATES="+templates, "MAIL_FROM=shop@example.test", "HTTP_AUTH=loopback")
 	if service == "notifyd" {
 		stack, name := servers.Stack(b), uuid.NewString()
 		require.NoError(b, stack.RabbitMQ().CreateVhost(b.Context(), name))

@@ -69,7 +69,7 @@ func moveCommand(out io.Writer) *cobra.Command {
 }
 
 func group() (offsets.Group, error) {
-	cfg, err := config.Load()
+	cfg, err := config.LoadForCommand()
 	return offsets.Group{Brokers: cfg.KafkaBrokers, KafkaOpts: cfg.KafkaOpts(), Group: cfg.KafkaGroup, Topic: cfg.KafkaTopic}, err
 }
 

@@ -42,7 +42,7 @@ func mailCommands(out io.Writer) []*cobra.Command {
 			return operate(cmd, withProviders, do)
 		},
 		Retention: func() (time.Duration, error) {
-			cfg, err := config.Load()
+			cfg, err := config.LoadForCommand()
 			return cfg.Retention, err
 		},
 		NotErased: "the bookings of bookingd, events in Kafka, messages in RabbitMQ",
@@ -68,7 +68,7 @@ func withProviders(ctx context.Context, cfg config.Config, log *slog.Logger, do 
 
 func outboxCommand(out io.Writer) *cobra.Command {
 	return outboxcmd.New(out, func(ctx context.Context) (*pgxpool.Pool, func(), error) {
-		cfg, err := config.Load()
+		cfg, err := config.LoadForCommand()
 		if err != nil {
 			return nil, nil, err
 		}

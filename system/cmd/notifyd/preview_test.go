@@ -60,7 +60,7 @@ func TestPreviewOfAnSMS(t *testing.T) {
 func TestConfigCommandRefusesWhatTheServiceWould(t *testing.T) {
 	for name, value := range map[string]string{
 		"DATABASE_URL": "postgres://db.example.test/mail", "AMQP_URLS": "amqp://q.example.test", "KAFKA_BROKERS": "k.example.test:9092",
-		"SMTP_ADDR": "smtp.example.test:25", "MAIL_FROM": "My Shop <hello@myshop.test>",
+		"SMTP_ADDR": "smtp.example.test:25", "SMTP_TLS": "starttls", "WEBHOOK_ADDR": ":8082", "MAIL_FROM": "My Shop <hello@myshop.test>",
 	} {
 		t.Setenv("NOTIFYD_"+name, value)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	netmail "net/mail"
 	"net/url"
@@ -168,4 +169,27 @@ func TestEraseLeavesNothingAndSendsNothingAgain(t *testing.T) {
 	require.Equal(t, map[string]int{"notifications": 1, "notification_mails": 1}, p.rowsWith("reader0@"), "only xreader0")
 	require.Equal(t, map[string]delivery.SuppressionReason{"": "unsubscribed"}, p.suppressions(reader(0)))
 	p.dlq(&out, "parked", "list")
+}
+
+func TestWithoutAnUnsubscribeURLOnlyAQueuedCampaignGoesOn(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t, smtp.Options{})
+	p.send("queued", offers(0, 2))
+	delete(p.env, "NOTIFYD_UNSUBSCRIBE_URL")
+	n := p.start(nil)
+
+	out, err := p.command("", nil, "campaign", "send", "new", "--template", "offer").CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), "NOTIFYD_UNSUBSCRIBE_URL is not set")
+	url := "http://" + n.await("listening")["addr"].(string) + "/campaigns/new/mails?template=offer&headline=H&text=T"
+	response, err := http.Post(url, "text/csv", strings.NewReader("a@example.test\n"))
+	require.NoError(t, err)
+	defer response.Body.Close()
+	answer, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	require.Equal(t, http.StatusBadRequest, response.StatusCode)
+	require.Contains(t, string(answer), "NOTIFYD_UNSUBSCRIBE_URL is not set")
+
+	require.Equal(t, map[string]int64{"sent": 2}, p.awaitIdle("queued", "sent").Counts)
+	require.Equal(t, 2, p.count(`SELECT count(*) FROM notifications`))
 }

@@ -74,15 +74,19 @@ func TestMissingPasswordIsCountedExceptForSNS(t *testing.T) {
 	assert.Equal(t, 1, f.seen.count("refused"))
 }
 
-func TestOpenEmailRouteWithoutBounceAddressWarns(t *testing.T) {
+func TestEmailRouteIsOpenOnlyWithABounceAddressOrAPassword(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, func(s *Settings) { s.BounceAddress = "" })
-	require.Contains(t, f.seen.text(), "EMAIL_WEBHOOK_DISABLED")
-	m := f.sent("anna")
-	f.postEmail(m.hardBounce())
-	require.Equal(t, hard, f.effects(m))
-	for _, s := range []Settings{{BounceAddress: "b@shop.test"}, {EmailWebhookDisabled: true}, {EmailWebhookPassword: testToken}} {
-		assert.Empty(t, s.warnings(), s)
+	for settings, want := range map[Settings]int{
+		{}:                                http.StatusNotFound,
+		{SESWebhookPassword: testToken}:   http.StatusNotFound,
+		{BounceAddress: "b@shop.test"}:    http.StatusOK,
+		{EmailWebhookPassword: testToken}: http.StatusOK,
+		{BounceAddress: "b@shop.test", EmailWebhookDisabled: true}: http.StatusNotFound,
+	} {
+		f := newFixture(t, func(s *Settings) { *s = settings })
+		m := f.sent("anna")
+		assert.Equal(t, want, f.post("email", m.hardBounce(), basic(testToken)), settings)
+		assert.Equal(t, want == http.StatusOK, assert.ObjectsAreEqual(hard, f.effects(m)), settings)
 	}
 }
 

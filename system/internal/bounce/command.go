@@ -95,7 +95,8 @@ func post(ctx context.Context, args []string, password string, email io.Reader) 
 	}
 	_ = response.Body.Close() // only the status counts
 	if response.StatusCode == http.StatusNotFound {
-		return fmt.Errorf("%s responded with %s: it is not the service's WEBHOOK_ADDR, or EMAIL_WEBHOOK_DISABLED is set", target.Redacted(), response.Status)
+		return fmt.Errorf("%s responded with %s: it is not the service's WEBHOOK_ADDR, or the route is closed: "+
+			"it needs BOUNCE_ADDRESS or EMAIL_WEBHOOK_PASSWORD, and no EMAIL_WEBHOOK_DISABLED", target.Redacted(), response.Status)
 	}
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s responded with %s", target.Redacted(), response.Status)

@@ -62,7 +62,7 @@ func (s *Service) Routes(mux *http.ServeMux, server *httpserver.Server) {
 	large, set := make(chan struct{}, maxLargeBodies), s.Settings
 	route := func(src source) http.Handler { return handler{s, src, server, large} }
 	mux.Handle("POST /webhooks/email", route(source{
-		name: "email", closed: set.EmailWebhookDisabled, passwords: secrets(set.EmailWebhookPassword), read: readEmail,
+		name: "email", closed: !set.acceptsEmails(), passwords: secrets(set.EmailWebhookPassword), read: readEmail,
 	}))
 	mux.Handle("POST /webhooks/ses", route(source{
 		name: "ses", closed: set.SESWebhookPassword == "", passwords: secrets(set.SESWebhookPassword),

@@ -19,7 +19,8 @@ SELECT notification_id, substring(mail FOR 8192) FROM notification_mails WHERE n
 var messageIDHeader = regexp.MustCompile(`(?im)^Message-ID:\s*<([^>\s]+)>`)
 
 // MessageIDs returns the Message-ID of each row's email over SMTP, without its angle brackets, or "" if it is not
-// known. A campaign's email is not stored before its attempt, so its Message-ID is made again, with domain.
+// known. A campaign's email is not stored before its attempt, so its Message-ID is made again, with domain,
+// unless that is empty.
 func (s *Service) MessageIDs(ctx context.Context, rows []delivery.Row, domain string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
@@ -37,7 +38,7 @@ func (s *Service) MessageIDs(ctx context.Context, rows []delivery.Row, domain st
 		}
 		if id, ok := stored[row.ID]; ok {
 			ids[i] = id
-		} else if ref := s.Reference(row); ref != "" {
+		} else if ref := s.Reference(row); ref != "" && domain != "" {
 			ids[i] = ref + "@" + domain
 		}
 	}

@@ -13,9 +13,9 @@ import (
 
 // Settings are variables that notifyd and monolithd share.
 type Settings struct {
-	BounceAddress           string `env:"BOUNCE_ADDRESS" doc:"envelope sender over SMTP, to which mail servers return bounces; empty: the address of MAIL_FROM"`
-	EmailWebhookDisabled    bool   `env:"EMAIL_WEBHOOK_DISABLED" envDefault:"false" doc:"closes /webhooks/email at WEBHOOK_ADDR, which takes bounce emails"`
-	EmailWebhookPassword    string `env:"EMAIL_WEBHOOK_PASSWORD" secret:"all" doc:"password for /webhooks/email by basic authentication, with any user; NEW,OLD accepts both; empty: none is needed"`
+	BounceAddress           string `env:"BOUNCE_ADDRESS" doc:"envelope sender over SMTP, to which mail servers return bounces; it opens /webhooks/email at WEBHOOK_ADDR; empty: the address of MAIL_FROM"`
+	EmailWebhookDisabled    bool   `env:"EMAIL_WEBHOOK_DISABLED" envDefault:"false" doc:"closes /webhooks/email although BOUNCE_ADDRESS or EMAIL_WEBHOOK_PASSWORD is set"`
+	EmailWebhookPassword    string `env:"EMAIL_WEBHOOK_PASSWORD" secret:"all" doc:"opens /webhooks/email, which takes bounce emails, for this password by basic authentication, with any user; NEW,OLD accepts both"`
 	SESWebhookPassword      string `env:"SES_WEBHOOK_PASSWORD" secret:"all" doc:"password that SNS sends to /webhooks/ses at WEBHOOK_ADDR by basic authentication, with any user; NEW,OLD accepts both; empty: not accepted"`
 	SendGridWebhookKey      string `env:"SENDGRID_WEBHOOK_KEY" lines:"several" doc:"verification key of SendGrid's signed event webhook to /webhooks/sendgrid at WEBHOOK_ADDR; NEW,OLD accepts both; empty: not accepted"`
 	PostmarkWebhookPassword string `env:"POSTMARK_WEBHOOK_PASSWORD" secret:"all" doc:"password that Postmark sends to /webhooks/postmark at WEBHOOK_ADDR by basic authentication, with any user; NEW,OLD accepts both; empty: not accepted"`
@@ -63,13 +63,14 @@ func secrets(setting string) []string {
 	return append(parts, setting)
 }
 
+// acceptsEmails reports whether /webhooks/email is open. With a bounce address, anybody can write to that address anyway.
+func (s Settings) acceptsEmails() bool {
+	isUsed := s.EmailWebhookPassword != "" || s.BounceAddress != ""
+	return isUsed && !s.EmailWebhookDisabled
+}
+
 // warnings describes settings that are valid, but probably not what the operator wants.
 func (s Settings) warnings() (out []string) {
-	isOpen := !s.EmailWebhookDisabled && s.EmailWebhookPassword == ""
-	if isOpen && s.BounceAddress == "" {
-		out = append(out, "/webhooks/email is open although BOUNCE_ADDRESS is not set, so a recipient can report their own email as bounced: "+
-			"set EMAIL_WEBHOOK_DISABLED=true or EMAIL_WEBHOOK_PASSWORD")
-	}
 	for name, setting := range map[string]string{
 		"EMAIL_WEBHOOK_PASSWORD": s.EmailWebhookPassword, "SES_WEBHOOK_PASSWORD": s.SESWebhookPassword,
 		"POSTMARK_WEBHOOK_PASSWORD": s.PostmarkWebhookPassword, "MAILGUN_WEBHOOK_KEY": s.MailgunWebhookKey,

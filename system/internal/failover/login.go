@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"mailproof/system/httpserver"
 	"mailproof/system/internal/budget"
 	"mailproof/system/mail"
 )
@@ -42,11 +44,37 @@ func (l Login) Sender(names []string, send, dot time.Duration) (*mail.SMTPSender
 	for i, name := range names {
 		ehloNames[i] = ehloName(name)
 	}
+	mode := cmp.Or(l.TLS, l.fittingTLS())
 	return mail.NewSMTPSender(l.Settings.ApplyTo(mail.SMTPConfig{
-		Addr: l.Addr, Names: ehloNames, StartTLS: l.TLS == "starttls", TLS: l.TLS == "implicit",
+		Addr: l.Addr, Names: ehloNames, StartTLS: mode == "starttls", TLS: mode == "implicit",
 		Username: l.User, Password: l.Password, SendTimeout: send, DotTimeout: dot, Pipelining: true,
 		CommandTimeout: send, ProbeRecipient: l.ProbeRecipient,
 	}))
+}
+
+// implicitTLSPorts are those of RFC 8314, and the alternative that SES and Resend offer.
+var implicitTLSPorts = []string{"465", "smtps", "submissions", "2465"}
+
+// fittingTLS returns the value of SMTP_TLS that fits the address.
+func (l Login) fittingTLS() string {
+	host, port, _ := net.SplitHostPort(l.Addr) // Sender reports the error
+	switch {
+	case httpserver.Loopback(host):
+		return "off"
+	case slices.Contains(implicitTLSPorts, port):
+		return "implicit"
+	}
+	return "starttls"
+}
+
+// CheckTLSIsChosen returns an error if the emails leave this machine, and nobody has said whether to encrypt them.
+// It begins with the name of a variable, without its prefix.
+func (l Login) CheckTLSIsChosen() error {
+	if l.Addr == "" || l.TLS != "" || l.fittingTLS() == "off" {
+		return nil
+	}
+	variable := strings.ToUpper(strings.TrimPrefix(l.Name+"_SMTP_", "_"))
+	return fmt.Errorf("%[1]sTLS: must be set, because %[1]sADDR is not loopback: %[2]s fits its port, and off sends in the clear", variable, l.fittingTLS())
 }
 
 // Check returns the mistakes of a further account. Each begins with the name of a variable, without its prefix.
@@ -62,7 +90,7 @@ func (l Login) Check(transport string) []error {
 		return nil
 	case transport != "smtp":
 		return []error{errors.New(variable + "ADDR: needs the transport smtp, because a stored email belongs to one transport")}
-	case !slices.Contains([]string{"off", "starttls", "implicit"}, l.TLS):
+	case !slices.Contains([]string{"", "off", "starttls", "implicit"}, l.TLS):
 		return []error{fmt.Errorf("%sTLS: is %q, must be off, starttls or implicit", variable, l.TLS)}
 	}
 	if _, err := l.Sender([]string{"check"}, 0, 0); err != nil {

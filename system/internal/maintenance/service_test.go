@@ -64,7 +64,7 @@ func newService(t *testing.T, program, name, smtpAddr string, ca *authority) *se
 	require.NoError(t, os.WriteFile(filepath.Join(templates, "receipt.en.txt"), []byte(template), 0o644))
 	s := &service{t: t, program: program, ca: ca, url: "http://" + httpAddr, database: servers.EmptyDatabase(t)}
 	s.settings = map[string]string{
-		"DATABASE_URL": s.database, "HTTP_ADDR": httpAddr, "TEMPLATES": templates,
+		"DATABASE_URL": s.database, "HTTP_ADDR": httpAddr, "HTTP_AUTH": "loopback", "TEMPLATES": templates, "MAIL_FROM": "tickets@example.test",
 		"SMTP_ADDR": smtpAddr, "SMTP_TLS": "starttls", "SMTP_USER": user, "SMTP_PASSWORD": oldPassword,
 	}
 	if program == "notifyd" {

@@ -55,7 +55,7 @@ func CheckReadOnly(token, setting, full string) error {
 	return nil
 }
 
-var errNoFullToken = errors.New("set HTTP_TOKEN too: without it, every program on this machine has all rights")
+var errNoFullToken = errors.New("set HTTP_TOKEN too, for the operators")
 
 type callerKey struct{}
 

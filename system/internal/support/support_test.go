@@ -96,7 +96,7 @@ func newSite(t *testing.T, changes ...func(*Config, *httpserver.Config)) site {
 		Parked: &parked.Operator{DB: db, Check: func([]byte) error { return nil }, Handle: func(context.Context, *kgo.Record) error { return nil }},
 	}
 	access := httpserver.Config{
-		Addr: "127.0.0.1:0", Token: operatorToken, SendTokens: "shop:a:" + sendToken, Log: log,
+		Addr: "127.0.0.1:0", Token: operatorToken, Auth: httpserver.AuthLoopback, SendTokens: "shop:a:" + sendToken, Log: log,
 		Refuse: func(w http.ResponseWriter, status int, reason string) { httpserver.JSON(w, status, reason) },
 	}
 	for _, change := range changes {

@@ -1,14 +1,17 @@
 package unsubscribe
 
-import "context"
+import (
+	"context"
+	"errors"
+)
 
-// Guessed returns a warning if the setting does not say where the links lead, or else "".
-func Guessed(url string) string {
+// CheckURLIsSet returns the reason to refuse campaigns if the setting does not say where their links lead.
+func CheckURLIsSet(url string) error {
 	if url != "" {
-		return ""
+		return nil
 	}
-	return "NOTIFYD_UNSUBSCRIBE_URL is not set, so the unsubscribe links of campaigns lead to /unsubscribe at the domain of NOTIFYD_MAIL_FROM, " +
-		"which nobody may serve: set it to an address that reaches NOTIFYD_WEBHOOK_ADDR (docs/system/unsubscribes-and-erasure.md)"
+	return errors.New("NOTIFYD_UNSUBSCRIBE_URL is not set, so nobody could unsubscribe: " +
+		"set it to an address that reaches NOTIFYD_WEBHOOK_ADDR (docs/system/unsubscribes-and-erasure.md)")
 }
 
 // Links have been signed since migration 12.

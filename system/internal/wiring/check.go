@@ -41,6 +41,23 @@ func (s Settings) Missing() []error {
 	return nil
 }
 
+// MissingToRun returns what only the running service needs and lacks; a command that sends nothing does without.
+// vars is the environment, and further are the program's own accounts.
+func (s Settings) MissingToRun(vars map[string]string, further ...failover.Login) (missing []error) {
+	if s.MailFrom == "" {
+		missing = append(missing, errors.New(s.prefix()+"MAIL_FROM: must be set to the sender, such as My Shop <hello@shop.test>"))
+	}
+	for _, login := range s.logins(further) {
+		if err := login.CheckTLSIsChosen(); err != nil && !s.OverResend() {
+			missing = append(missing, fmt.Errorf("%s%w", s.prefix(), err))
+		}
+	}
+	if err := httpserver.CheckAccess(s.prefix(), s.HTTPToken, s.HTTPAuth); err != nil && vars[s.prefix()+"HTTP_ADDR"] != "" {
+		missing = append(missing, err)
+	}
+	return missing
+}
+
 // Problems returns one error for each wrong value. policies are those of the program's emails, by the names of
 // their variables.
 func (s Settings) Problems(policies map[string]delivery.Policy) []error {
@@ -112,10 +129,10 @@ func parseURL(text string, schemes ...string) (*url.URL, bool) {
 }
 
 func (s Settings) checkAccounts(bad report) {
-	if _, _, err := mail.ParseFrom(s.MailFrom); err != nil {
+	if _, _, err := mail.ParseFrom(s.MailFrom); s.MailFrom != "" && err != nil {
 		bad("MAIL_FROM: is %q: %w", s.MailFrom, err)
 	}
-	if !slices.Contains([]string{"off", "starttls", "implicit"}, s.SMTPTLS) {
+	if !slices.Contains([]string{"", "off", "starttls", "implicit"}, s.SMTPTLS) {
 		bad("SMTP_TLS: is %q, must be off, starttls or implicit", s.SMTPTLS)
 	}
 	for _, err := range slices.Concat(s.CheckSMTP(s.SMTPUser, s.SMTPPassword), s.backup().Check(s.Transport), s.CheckBounces()) {

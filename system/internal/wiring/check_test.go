@@ -1,7 +1,9 @@
 package wiring_test
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"strings"
 	"testing"
@@ -20,7 +22,7 @@ import (
 func check(t *testing.T, settings string) map[string]error {
 	t.Helper()
 	t.Setenv("NOTIFYD_KAFKA_BROKERS", "127.0.0.1:1")
-	const valid = "DATABASE_URL=postgres://127.0.0.1:1/x;AMQP_URLS=amqp://127.0.0.1:1;SMTP_ADDR=127.0.0.1:1;"
+	const valid = "DATABASE_URL=postgres://127.0.0.1:1/x;AMQP_URLS=amqp://127.0.0.1:1;SMTP_ADDR=127.0.0.1:1;MAIL_FROM=shop@example.test;"
 	for setting := range strings.SplitSeq(valid+settings, ";") {
 		name, value, _ := strings.Cut(setting, "=")
 		t.Setenv(config.Prefix+name, value)
@@ -58,7 +60,7 @@ func TestBothProgramsRefuseTheSameSettings(t *testing.T) {
 		{"SMTP_TLS", "SMTP_TLS=yes"},
 		{"SMTP_HELO", "SMTP_HELO=a b"},
 		{"SMTP_PASSWORD", "SMTP_USER=shop"},
-		{`SMTP_\*`, "SMTP_ADDR=mail.example.test:25;SMTP_USER=shop;SMTP_PASSWORD=hunter2"},
+		{`SMTP_\*`, "SMTP_ADDR=mail.example.test:25;SMTP_TLS=off;SMTP_USER=shop;SMTP_PASSWORD=hunter2"},
 		{"MAIL_FROM", "MAIL_FROM=nobody"},
 		{"TEMPLATES", "TEMPLATES=no-such-folder"},
 		{"PROVIDER_RATE", "PROVIDER_RATE=0.001"},
@@ -74,6 +76,7 @@ func TestBothProgramsRefuseTheSameSettings(t *testing.T) {
 		{"KEY_LIFETIME", resend + "KEY_LIFETIME=24h"},
 		{"(TICKET_)?POLICY", resend + "TICKET_POLICY=at-least-once"},
 		{"HTTP_TOKEN", "HTTP_TOKEN=hunter2"},
+		{"HTTP_AUTH", "HTTP_AUTH=none"},
 		{"SEND_TOKENS", "SEND_TOKENS=shop"},
 		{"SUPPORT_TOKEN", "SUPPORT_TOKEN=hunter2"},
 	} {
@@ -83,6 +86,31 @@ func TestBothProgramsRefuseTheSameSettings(t *testing.T) {
 				require.Regexp(t, prefix+c.variable+":", err.Error())
 				require.NotContains(t, err.Error(), "hunter2")
 			}
+		})
+	}
+}
+
+func TestOnlyTheRunningServiceNeedsASenderEncryptionAndAToken(t *testing.T) {
+	for settings, want := range map[string]string{
+		"MAIL_FROM=":                     "MAIL_FROM: must be set",
+		"SMTP_ADDR=mail.example.test:25": "SMTP_TLS: must be set.* starttls fits",
+		"SMTP_ADDR=10.0.0.25:587":        "SMTP_TLS: must be set.* starttls fits",
+		"SMTP_ADDR=localhost.example.test:465;SMTP_USER=shop;SMTP_PASSWORD=hunter2": "SMTP_TLS: must be set.* implicit fits",
+		"BACKUP_SMTP_ADDR=mail.example.test:465":                                    "BACKUP_SMTP_TLS: must be set.* implicit fits",
+		"HTTP_ADDR=:8080":                                                           "HTTP_TOKEN: must be set.*HTTP_AUTH=loopback",
+		"HTTP_ADDR=127.0.0.1:0;HTTP_AUTH=token":                                     "HTTP_TOKEN: must be set",
+	} {
+		t.Run(settings, func(t *testing.T) {
+			for prefix, err := range check(t, settings) {
+				require.Error(t, err, prefix)
+				require.Regexp(t, prefix+want, err.Error())
+			}
+			notifyd, err := config.LoadForCommand()
+			require.NoError(t, err)
+			log := slog.New(slog.DiscardHandler)
+			require.NoError(t, notify.AskOffline(t.Context(), notifyd, log, func(context.Context, notify.Offline) error { return nil }))
+			_, err = monolith.LoadForCommand()
+			require.NoError(t, err)
 		})
 	}
 }
@@ -98,6 +126,11 @@ func TestBothProgramsAcceptWhatCanRun(t *testing.T) {
 		"SMTP_USER=shop@example.test;SMTP_PASSWORD= 'a b' ",
 		"HTTP_TOKEN=0123456789abcdef;SEND_TOKENS=a:a-:0123456789abcdef-a,\nb:b-:0123456789abcdef-b\n",
 		"SERVICE_HOST=10.0.0.11;PORT=tcp://10.0.0.11:8080",
+		"SMTP_ADDR=localhost:25;BACKUP_SMTP_ADDR=[::1]:465",
+		"SMTP_ADDR=mail.example.test:25;SMTP_TLS=off",
+		resend + "SMTP_ADDR=mail.example.test:25",
+		"HTTP_ADDR=:8080;HTTP_TOKEN=0123456789abcdef",
+		"HTTP_ADDR=127.0.0.1:8080;HTTP_AUTH=loopback",
 		"RESEND_URL=not used over SMTP",
 		resend + "SMTP_ADDR=;RESEND_URL=http://localhost:1",
 	} {

@@ -86,7 +86,7 @@ func (s Settings) MessageIDs(ctx context.Context, bounces *bounce.Service, rows 
 	if s.OverResend() {
 		return make([]string, len(rows)), nil
 	}
-	_, from, _ := mail.ParseFrom(s.MailFrom) // Problems has checked it
+	_, from, _ := mail.ParseFrom(s.MailFrom) // Problems has checked it; a command may have none
 	return bounces.MessageIDs(ctx, rows, from[strings.LastIndexByte(from, '@')+1:])
 }
 

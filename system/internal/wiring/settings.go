@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/system/httpserver"
 	"mailproof/system/internal/bounce"
 	"mailproof/system/mail"
 )
@@ -34,13 +35,14 @@ type Settings struct {
 	LogLevel     slog.Level `env:"LOG_LEVEL" envDefault:"INFO" doc:"DEBUG, INFO, WARN or ERROR"`
 	AlertWebhook string     `env:"ALERT_WEBHOOK" secret:"all" doc:"each alert is posted there as JSON; empty means log and table only"`
 
-	HTTPAddr     string `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" notifyd.doc:"health, metrics, /notifications, campaigns and the admin API" monolithd.doc:"orders, health and metrics"`
-	HTTPToken    string `env:"HTTP_TOKEN" secret:"all" notifyd.doc:"token that callers send to see or change emails and campaigns; empty: only programs on this machine may" monolithd.doc:"token that clients send; empty: only programs on this machine may call"`
-	SendTokens   string `env:"SEND_TOKENS" lines:"several" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
-	SupportToken string `env:"SUPPORT_TOKEN" secret:"all" doc:"token that can only read the page /support/; needs HTTP_TOKEN"`
-	WebhookAddr  string `env:"WEBHOOK_ADDR" notifyd.envDefault:"127.0.0.1:0" notifyd.doc:"the only address that the internet must reach: unsubscribe links, bounce emails, and the webhooks of the providers" monolithd.doc:"the only address that the internet must reach: bounce emails, and the webhooks of SES, SendGrid, Postmark and Mailgun; empty: none"`
+	HTTPAddr     string          `env:"HTTP_ADDR" envDefault:"127.0.0.1:0" notifyd.doc:"health, metrics, /notifications, campaigns and the admin API" monolithd.doc:"orders, health and metrics"`
+	HTTPToken    string          `env:"HTTP_TOKEN" secret:"all" doc:"token that callers of the private routes send; must be set with HTTP_ADDR, unless HTTP_AUTH is loopback"`
+	HTTPAuth     httpserver.Auth `env:"HTTP_AUTH" envDefault:"token" doc:"who may call while HTTP_TOKEN is empty: with token, nobody; with loopback, every program on this machine, a proxy too"`
+	SendTokens   string          `env:"SEND_TOKENS" lines:"several" secret:"all" doc:"NAME:PREFIX:TOKEN, separated by commas: each token can only post, read and cancel the notifications whose keys begin with its prefix; needs HTTP_TOKEN"`
+	SupportToken string          `env:"SUPPORT_TOKEN" secret:"all" doc:"token that can only read the page /support/; needs HTTP_TOKEN"`
+	WebhookAddr  string          `env:"WEBHOOK_ADDR" notifyd.envDefault:"127.0.0.1:0" notifyd.doc:"the only address that the internet must reach: unsubscribe links, bounce emails, and the webhooks of the providers" monolithd.doc:"the only address that the internet must reach: bounce emails, and the webhooks of SES, SendGrid, Postmark and Mailgun; empty: none"`
 
-	MailFrom       string `env:"MAIL_FROM" notifyd.envDefault:"tickets@example.test" monolithd.envDefault:"orders@example.test" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
+	MailFrom       string `env:"MAIL_FROM" required:"to send" doc:"sender: hello@shop.test or My Shop <hello@shop.test>; its domain is the one of the Message-IDs"`
 	Templates      string `env:"TEMPLATES" doc:"folder of your own templates, read at the start; an email or SMS with the name of a built-in one replaces it in all locales; empty: the built-in ones"`
 	FallbackLocale string `env:"FALLBACK_LOCALE" envDefault:"en" doc:"language for a recipient without a locale, or with one that the template lacks; the ticket must have it"`
 
@@ -54,7 +56,7 @@ type Settings struct {
 	SMTPAddr     string `env:"SMTP_ADDR" doc:"host:port of the mail server; must be set when the transport is smtp"`
 	SMTPUser     string `env:"SMTP_USER" doc:"user for AUTH; empty means none"`
 	SMTPPassword string `env:"SMTP_PASSWORD" secret:"all" doc:"password for AUTH"`
-	SMTPTLS      string `env:"SMTP_TLS" envDefault:"off" doc:"off; starttls, which refuses a server that does not offer it; or implicit, for port 465"`
+	SMTPTLS      string `env:"SMTP_TLS" doc:"starttls, which refuses a server that does not offer it; implicit, for port 465; or off; must be set unless the address is loopback, where empty means off"`
 	mail.SMTPSettings
 	bounce.Settings
 
@@ -63,7 +65,7 @@ type Settings struct {
 	BackupSMTPAddr       string        `env:"BACKUP_SMTP_ADDR" notifyd.doc:"host:port of a second provider, which sends all emails but marketing while the first fails; empty: none" monolithd.doc:"host:port of a second provider, which sends the emails while the first fails; empty: none"`
 	BackupSMTPUser       string        `env:"BACKUP_SMTP_USER" doc:"as SMTP_USER, for that server"`
 	BackupSMTPPassword   string        `env:"BACKUP_SMTP_PASSWORD" secret:"all" doc:"as SMTP_PASSWORD"`
-	BackupSMTPTLS        string        `env:"BACKUP_SMTP_TLS" envDefault:"off" doc:"as SMTP_TLS"`
+	BackupSMTPTLS        string        `env:"BACKUP_SMTP_TLS" doc:"as SMTP_TLS"`
 	BackupSMTPRate       float64       `env:"BACKUP_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
 	BackupProbeRecipient string        `env:"BACKUP_PROBE_RECIPIENT" doc:"address that the backup's probe names at RCPT, and that gets no email; one outside your domains shows whether the backup relays; empty: the sender's address"`
 	BackupAfter          time.Duration `env:"BACKUP_AFTER" envDefault:"5m" doc:"how long an email waits for its turn at a primary that goes on accepting, before it may use the backup; at least 5s; an urgent email always waits 5s"`

@@ -69,6 +69,7 @@ func asker(t *testing.T, cfg Config) func(method, path, kind, body string) (int,
 	}
 	cfg.Registry, cfg.Log, cfg.CheckTimeout = prometheus.NewRegistry(), slog.New(slog.DiscardHandler), time.Second
 	cfg.HTTP.Addr, cfg.HTTP.Log = "127.0.0.1:0", cfg.Log
+	cfg.HTTP.Auth = httpserver.AuthLoopback
 	s, err := Listen(t.Context(), cfg)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -108,8 +108,8 @@ type Config struct {
 	Batch, Window int
 	// Templates that a campaign may use. nil: the built-in ones.
 	Templates *mail.Templates
-	// Warning about the service's settings is added to the report of each call. Empty: none.
-	Warning string
+	// Refusal is why the service's settings allow no campaign, or nil. A dry run checks its list all the same.
+	Refusal error
 	// Now is the clock, default time.Now.
 	Now func() time.Time
 }
@@ -206,8 +206,11 @@ type Receipt struct {
 // for the sweeper, and repeating the call finishes them.
 func (s *Service) Send(ctx context.Context, r Request) (Receipt, error) {
 	r.templates = s.cfg.Templates
-	if s.cfg.Warning != "" && r.Report != nil {
-		r.Report.Warnings = append(r.Report.Warnings, s.cfg.Warning)
+	if s.cfg.Refusal != nil && !r.DryRun {
+		return Receipt{Campaign: r.ID}, fmt.Errorf("%w: %w", ErrInvalid, s.cfg.Refusal)
+	}
+	if s.cfg.Refusal != nil && r.Report != nil {
+		r.Report.Warnings = append(r.Report.Warnings, "sending will be refused: "+s.cfg.Refusal.Error())
 	}
 	if r.DryRun {
 		return check(ctx, r, s.cfg.Now(), s.cfg.Suppressions)

@@ -25,6 +25,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/envconfig"
+	"mailproof/system/internal/budget"
 	"mailproof/system/internal/failover"
 	"mailproof/system/internal/smscap"
 	"mailproof/system/internal/wiring"
@@ -62,11 +63,11 @@ type Config struct {
 	MarketingSMTPAddr       string  `env:"MARKETING_SMTP_ADDR" doc:"host:port of a separate account for campaigns; empty: they use SMTP_ADDR"`
 	MarketingSMTPUser       string  `env:"MARKETING_SMTP_USER" doc:"as SMTP_USER, for that server"`
 	MarketingSMTPPassword   string  `env:"MARKETING_SMTP_PASSWORD" secret:"all" doc:"as SMTP_PASSWORD"`
-	MarketingSMTPTLS        string  `env:"MARKETING_SMTP_TLS" envDefault:"off" doc:"as SMTP_TLS"`
+	MarketingSMTPTLS        string  `env:"MARKETING_SMTP_TLS" doc:"as SMTP_TLS"`
 	MarketingSMTPRate       float64 `env:"MARKETING_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
 	MarketingSMTPDailyQuota int     `env:"MARKETING_SMTP_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"as PROVIDER_DAILY_QUOTA, without a reserve"`
 
-	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" secret:"url" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: /unsubscribe at the domain of NOTIFYD_MAIL_FROM"`
+	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" secret:"url" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: campaigns are refused"`
 	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the unsubscribe links, at least 32 characters; to change it, set OLD,NEW on every instance, and then NEW,OLD; empty: it is made once and kept in the database"`
 	UnsubscribeUnsigned string `env:"UNSUBSCRIBE_UNSIGNED" envDefault:"known" doc:"links without a signature, as earlier releases sent them: known (of campaigns that had rows at the upgrade), all or none"`
 
@@ -116,6 +117,21 @@ func Load() (Config, error) { return load(nil) }
 
 func load(vars map[string]string) (Config, error) {
 	vars = envconfig.Copy(vars)
+	c, problems := read(vars)
+	problems = append(problems, c.MissingToRun(vars, c.MarketingLogin())...)
+	if c.ResendWebhookSecret != "" && vars[Prefix+"WEBHOOK_ADDR"] == "" {
+		problems = append(problems, errors.New(Prefix+"WEBHOOK_ADDR: must be set with RESEND_WEBHOOK_SECRET, because only that address accepts webhooks"))
+	}
+	return c, envconfig.Join(Prefix, problems)
+}
+
+// LoadForCommand is [Load] for a command that sends no email and serves no route.
+func LoadForCommand() (Config, error) {
+	c, problems := read(envconfig.Copy(nil))
+	return c, envconfig.Join(Prefix, problems)
+}
+
+func read(vars map[string]string) (Config, []error) {
 	c, problems := envconfig.Read[Config](Prefix, vars)
 	c.Program = wiring.Notifyd
 	if len(problems) == 0 {
@@ -124,11 +140,7 @@ func load(vars map[string]string) (Config, error) {
 		c.UrgentMaxConsumers = cmp.Or(c.UrgentMaxConsumers, defaultMaxConsumers(c.UrgentConsumers, vars[Prefix+"URGENT_CONSUMERS"] != ""))
 		problems = c.problems()
 	}
-	problems = append(problems, c.Missing()...)
-	if c.ResendWebhookSecret != "" && vars[Prefix+"WEBHOOK_ADDR"] == "" {
-		problems = append(problems, errors.New(Prefix+"WEBHOOK_ADDR: must be set with RESEND_WEBHOOK_SECRET, because only that address accepts webhooks"))
-	}
-	return c, envconfig.Join(Prefix, problems)
+	return c, append(problems, c.Missing()...)
 }
 
 // defaultMaxConsumers keeps the number that an operator has set: it may be all that the provider allows.
@@ -201,8 +213,7 @@ func (c Config) checkAddresses(bad report) {
 	if err := c.CheckLogin(); err != nil {
 		bad("KAFKA_SASL", "%w", err)
 	}
-	marketing := failover.Login{Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS}
-	for _, err := range slices.Concat(marketing.Check(c.Transport), c.CheckTwilio()) {
+	for _, err := range slices.Concat(c.MarketingLogin().Check(c.Transport), c.CheckTwilio()) {
 		name, mistake, _ := strings.Cut(err.Error(), ": ")
 		bad(name, "%s", mistake)
 	}
@@ -287,6 +298,15 @@ func (c Config) checkPromises(bad report) {
 		// TRAP-2-4: an event that is not stale could meet a purged dedupe row
 		// and be sent again.
 		bad("STALE_AFTER", "is %s, must be below %sRETENTION = %s", c.StaleAfter, Prefix, c.Retention)
+	}
+}
+
+// MarketingLogin is the separate account for campaigns.
+func (c Config) MarketingLogin() failover.Login {
+	return failover.Login{
+		Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS,
+		Settings: smtp.SMTPSettings{SMTPHelo: c.SMTPHelo},
+		Limits:   budget.Limits{Rate: c.MarketingSMTPRate, DailyQuota: c.MarketingSMTPDailyQuota, Reserve: -1},
 	}
 }
 

@@ -18,6 +18,8 @@ func good() map[string]string {
 		"NOTIFYD_AMQP_URLS":     "amqp://app:secret@a.example.test,amqp://app:secret@b.example.test",
 		"NOTIFYD_KAFKA_BROKERS": "k.example.test:9092",
 		"NOTIFYD_SMTP_ADDR":     "smtp.example.test:25",
+		"NOTIFYD_SMTP_TLS":      "starttls",
+		"NOTIFYD_MAIL_FROM":     "shop@example.test",
 	}
 }
 
@@ -67,7 +69,7 @@ func TestEveryProblemIsNamedAtOnce(t *testing.T) {
 	t.Parallel()
 	_, err := load(map[string]string{"NOTIFYD_LEASE": "soon", "NOTIFYD_TICKET_CONSUMERS": "many"})
 	require.Error(t, err)
-	for _, name := range []string{"DATABASE_URL", "AMQP_URLS", "KAFKA_BROKERS", "SMTP_ADDR", "LEASE", "TICKET_CONSUMERS"} {
+	for _, name := range []string{"DATABASE_URL", "AMQP_URLS", "KAFKA_BROKERS", "SMTP_ADDR", "MAIL_FROM", "LEASE", "TICKET_CONSUMERS"} {
 		require.ErrorContains(t, err, Prefix+name+":")
 	}
 }
@@ -90,6 +92,7 @@ func TestRefused(t *testing.T) {
 		"a policy of the first release":                   {with("MARKETING_POLICY", "hold"), "NOTIFYD_MARKETING_POLICY"},
 		"a retired variable":                              {with("SMTP_STARTTLS", "true"), "NOTIFYD_SMTP_STARTTLS: is retired: replace it with NOTIFYD_SMTP_TLS=starttls"},
 		"webhooks at a random port":                       {with("RESEND_WEBHOOK_SECRET", "whsec_a2V5"), "NOTIFYD_WEBHOOK_ADDR: must be set"},
+		"campaigns in the clear":                          {with("MARKETING_SMTP_ADDR", "news.example.test:465"), "NOTIFYD_MARKETING_SMTP_TLS: must be set"},
 		"delays that fall":                                {with("RETRY_DELAYS", "1m,10s"), "NOTIFYD_RETRY_DELAYS: delay 10s is shorter"},
 		"a delay the broker cannot keep":                  {with("RETRY_DELAYS", "10us"), "not a whole number of milliseconds"},
 		"sweeper neither on nor off":                      {with("SWEEPER", "maybe"), "NOTIFYD_SWEEPER"},
@@ -135,6 +138,7 @@ func TestTransport(t *testing.T) {
 	t.Parallel()
 	base := map[string]string{
 		"NOTIFYD_DATABASE_URL": "postgres://db/x", "NOTIFYD_AMQP_URLS": "amqp://q", "NOTIFYD_KAFKA_BROKERS": "k:9092",
+		"NOTIFYD_SMTP_TLS": "starttls", "NOTIFYD_MAIL_FROM": "shop@example.test",
 	}
 	load := func(more ...string) error {
 		vars := map[string]string{}

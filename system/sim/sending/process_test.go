@@ -53,14 +53,16 @@ type defaults struct {
 func loadDefaults(t *testing.T) (d defaults) {
 	for name, value := range map[string]string{
 		"NOTIFYD_DATABASE_URL": "postgres://unused", "NOTIFYD_AMQP_URLS": "amqp://" + brokerAddr,
-		"NOTIFYD_KAFKA_BROKERS": "unused:1", "NOTIFYD_SMTP_ADDR": serverAddrs[primary],
+		"NOTIFYD_KAFKA_BROKERS": "unused:1", "NOTIFYD_SMTP_ADDR": serverAddrs[primary], "NOTIFYD_MAIL_FROM": "tickets@example.test",
 	} {
 		t.Setenv(name, value)
 	}
 	var err error
 	d.notifyd, err = config.Load()
 	require.NoError(t, err)
-	d.monolithd, err = monolith.Load(map[string]string{"MONOLITHD_DATABASE_URL": "postgres://unused", "MONOLITHD_SMTP_ADDR": serverAddrs[primary]})
+	d.monolithd, err = monolith.Load(map[string]string{
+		"MONOLITHD_DATABASE_URL": "postgres://unused", "MONOLITHD_SMTP_ADDR": serverAddrs[primary], "MONOLITHD_MAIL_FROM": "orders@example.test",
+	})
 	require.NoError(t, err)
 	return d
 }
