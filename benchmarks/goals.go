@@ -58,15 +58,6 @@ func verdict(met bool) string {
 	return "**missed**"
 }
 
-// Goals compares the result with what the system should reach: ratios within the run, and a few absolute limits.
-func (r *Result) Goals() []Goal {
-	var all []Goal
-	for _, g := range slices.Concat(r.mainGoals(), []goal{r.backlogGoal()}, r.otherGoals()) {
-		all = append(all, g.Goal)
-	}
-	return all
-}
-
 // mainGoals are those of the picture.
 func (r *Result) mainGoals() []goal {
 	hops, beside := orZero(r.Hops), orZero(r.Beside)

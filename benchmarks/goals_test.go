@@ -1,6 +1,7 @@
 package benchmarks
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,19 +35,23 @@ func resultOf(idle, flooded int64, perSecond int, baselineMillis float64) *Resul
 	}
 }
 
+func allGoals(r *Result) []goal {
+	return slices.Concat(r.mainGoals(), []goal{r.backlogGoal()}, r.otherGoals())
+}
+
 func TestGoalsAreEvaluatedByTheFigures(t *testing.T) {
 	t.Parallel()
-	for _, g := range resultOf(15, 13, 1000, 1.25).Goals() {
+	for _, g := range allGoals(resultOf(15, 13, 1000, 1.25)) {
 		require.True(t, g.Met, g)
 	}
-	for _, g := range resultOf(16, 5001, 999, 1).Goals() {
+	for _, g := range allGoals(resultOf(16, 5001, 999, 1)) {
 		require.NotEmpty(t, g.Measured, g)
 		require.False(t, g.Met, g)
 	}
 	lost := resultOf(15, 13, 1000, 1.25)
 	lost.Latency[0].Layouts[1].Tickets[0][0] = never
 	require.False(t, lost.backlogGoal().Met, "an email that did not arrive is later than 5 s")
-	for _, g := range (&Result{}).Goals() {
+	for _, g := range allGoals(&Result{}) {
 		require.Empty(t, g.Measured)
 		require.False(t, g.Met)
 	}

@@ -148,7 +148,9 @@ func (f *flooding) Remove(ctx context.Context) error {
 	err := f.Task.Remove(ctx)
 	defer f.doneReading()
 	for deadline := time.Now().Add(ticketsLeft); time.Now().Before(deadline); {
-		if n, err := f.env.pendingTickets(ctx); err == nil && n == 0 || !sleep.For(ctx, pollEvery) {
+		n, err := f.env.pendingTickets(ctx)
+		drained := err == nil && n == 0
+		if drained || !sleep.For(ctx, pollEvery) {
 			break
 		}
 	}

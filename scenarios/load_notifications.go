@@ -135,7 +135,10 @@ func (c *clients) notify(ctx context.Context, n Notification, booking string, in
 		steps = append(steps, Step{Do: Cancel})
 	}
 	for _, s := range steps {
-		if !sleep.For(ctx, s.After.D()) || c.notifyStep(ctx, asked, s.Do, intended) != nil && s.Do != Mistake {
+		if !sleep.For(ctx, s.After.D()) {
+			return
+		}
+		if c.notifyStep(ctx, asked, s.Do, intended) != nil && s.Do != Mistake {
 			return
 		}
 		intended = 0

@@ -332,7 +332,12 @@ func (w *stepWatch) calls() int {
 // still does not use up the time, and one in which a step is held counts a tenth.
 func (w *stepWatch) within(ctx context.Context, limit time.Duration, so func() bool) bool {
 	for !so() {
-		if limit -= map[bool]time.Duration{false: glance, true: glance / 10}[w.holding.Load() > 0]; limit < 0 || !sleep.For(ctx, glance) {
+		counted := glance
+		if w.holding.Load() > 0 {
+			counted = glance / 10
+		}
+		limit -= counted
+		if limit < 0 || !sleep.For(ctx, glance) {
 			return false
 		}
 	}

@@ -84,9 +84,8 @@ func Build(ctx context.Context, c BuildConfig) (Binaries, error) {
 // listSources makes the system's files inputs of a calling test. "go test" notes the folders that a test reads
 // itself, but not those that a child process compiles, and would report a cached result after a change to them.
 func listSources(root string) error {
-	return filepath.WalkDir(filepath.Join(root, "system"), func(_ string, _ fs.DirEntry, err error) error {
-		return err
-	})
+	visit := func(_ string, _ fs.DirEntry, err error) error { return err }
+	return errors.Join(filepath.WalkDir(filepath.Join(root, "system"), visit), filepath.WalkDir(filepath.Join(root, "internal"), visit))
 }
 
 // giveUp is how long an interrupted build may take to clean up.

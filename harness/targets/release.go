@@ -70,7 +70,7 @@ func buildCommit(ctx context.Context, root, commit, dir string) error {
 	}
 	defer func() { _ = os.RemoveAll(source) }() // make clean removes what is left
 	archive := filepath.Join(source, "source.tar")
-	if err := runIn(ctx, root, "git", "archive", "--output", archive, commit, "go.mod", "go.sum", "system"); err != nil {
+	if err := runIn(ctx, root, "git", "archive", "--output", archive, commit); err != nil {
 		return err
 	}
 	if err := runIn(ctx, source, "tar", "-xf", archive); err != nil {

@@ -23,7 +23,8 @@ func dryRun(t *testing.T, templates *mail.Templates, l list) answer {
 		ID: "spring", Template: q("template"), Lines: bytes.NewReader(l.body), Encoding: q("encoding"), AddressColumn: q("address_column"), Report: &campaign.Report{},
 		Common: contract.CampaignData{Headline: q("headline"), Text: q("text"), Link: q("link"), Locale: q("locale"), Name: q("name"), Fields: contract.Fields(q("fields"))},
 	}
-	receipt, refusal := campaign.Check(r, templates)
+	r.DryRun = true
+	receipt, refusal := campaign.New(campaign.Config{Templates: templates}).Send(t.Context(), r)
 	said, err := json.Marshal(object{"read": receipt.Read, "opted_out": receipt.OptedOut, "bad_lines": r.Report.BadLines, "warnings": r.Report.Warnings, "error": fmt.Sprint(refusal)})
 	require.NoError(t, err)
 	if refusal != nil {

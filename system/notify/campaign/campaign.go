@@ -147,7 +147,7 @@ type Request struct {
 	Encoding string
 	// AddressColumn names the column of the addresses. Empty: it has a usual name.
 	AddressColumn string
-	// DryRun makes [Service.Send] do what [Check] does.
+	// DryRun makes [Service.Send] only check the list.
 	DryRun bool
 	// Report, if not nil, is filled in by the call.
 	Report *Report

@@ -12,7 +12,7 @@ import (
 func TestAnUnknownValueIsCountedAndQuoted(t *testing.T) {
 	t.Parallel()
 	r := list("email,Status\na@x.test,inactive\nb@x.test,Abgemeldet\nc@x.test,inactive\nd@x.test,active\n")
-	receipt, err := Check(r, nil)
+	receipt, err := dryRun(t, r, nil)
 	require.NoError(t, err)
 	require.Equal(t, Receipt{Campaign: r.ID, Read: 4, New: 1, OptedOut: 3}, receipt)
 	require.Contains(t, fmt.Sprint(r.Report.Warnings), `line 2 and 1 more: skipped: column "Status" is "inactive"`)
@@ -30,7 +30,7 @@ func TestColumnsAboutSomethingElseStopNoRow(t *testing.T) {
 		for i, cell := range cells {
 			body += fmt.Sprintf("\n%d@x.test,%s", i, cell)
 		}
-		receipt, err := Check(list(body), nil)
+		receipt, err := dryRun(t, list(body), nil)
 		require.NoError(t, err, column)
 		assert.Equal(t, len(cells), receipt.New, column)
 	}
@@ -43,7 +43,7 @@ func TestTheLastRowOfAStatusDecidesAboutTheFirst(t *testing.T) {
 		waiting := "email,Status,unused\n" + strings.Repeat("a@x.test,pending,"+strings.Repeat("x", padding)+"\n", rows)
 		for last, want := range map[string]int{"shipped": 0, "subscribed": rows, "unsubscribed": rows + 1} {
 			r := list(waiting + "b@x.test," + last + "\nnobody")
-			receipt, err := Check(r, nil)
+			receipt, err := dryRun(t, r, nil)
 			require.ErrorContains(t, err, fmt.Sprintf("invalid lines: 1, the first is line %d:", rows+3))
 			assert.Equal(t, rows+1, receipt.Read, last)
 			assert.Equal(t, want, receipt.OptedOut, last)

@@ -72,7 +72,7 @@ func TestOptedOutReadersAreSkippedAndCounted(t *testing.T) {
 
 func TestAListInWhichAllHaveOptedOutIsValid(t *testing.T) {
 	t.Parallel()
-	receipt, err := Check(list("email,unsubscribed\na@x.test,t\n"), nil)
+	receipt, err := dryRun(t, list("email,unsubscribed\na@x.test,t\n"), nil)
 	require.NoError(t, err)
 	require.Equal(t, 1, receipt.OptedOut)
 }
@@ -132,7 +132,7 @@ func TestWarningsAboutAnExport(t *testing.T) {
 	} {
 		r := list(c.body)
 		r.Template = "news"
-		receipt, err := Check(r, templates)
+		receipt, err := dryRun(t, r, templates)
 		require.NoError(t, err, c.body)
 		assert.Zero(t, receipt.OptedOut, c.body)
 		var warnings string
@@ -144,4 +144,9 @@ func TestWarningsAboutAnExport(t *testing.T) {
 		assert.Contains(t, warnings, c.warning)
 		assert.Equal(t, c.warning == "", warnings == "", warnings)
 	}
+}
+
+func dryRun(t *testing.T, r Request, templates *mail.Templates) (Receipt, error) {
+	r.DryRun = true
+	return New(Config{Templates: templates}).Send(t.Context(), r)
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
 )
 
 const (
@@ -58,13 +57,8 @@ func (r *Report) passOver(err error, n *notes) error {
 	return nil
 }
 
-// Check is a dry run: it reads the whole list as [Service.Send] does, and needs neither database nor
-// broker. Receipt.Read counts the valid lines. The error is that of the first invalid one.
-func Check(r Request, templates *mail.Templates) (Receipt, error) {
-	r.templates = templates
-	return check(context.Background(), r, time.Now(), nil)
-}
-
+// check is a dry run: it reads the whole list as [Service.Send] does, and stores nothing.
+// Receipt.Read counts the valid lines. The error is that of the first invalid one.
 func check(ctx context.Context, r Request, now time.Time, suppressions Suppressions) (Receipt, error) {
 	if r.Report == nil {
 		r.Report = &Report{}
