@@ -60,9 +60,10 @@ fault gets a fresh run, and one line says which emails were lost or duplicated. 
 by side, each with its own network and services.
 
 Services are new and empty. The application cannot reach the network: it runs in a
-network of its own, with nothing but loopback. What it changes in the folder of the file
-is thrown away after each run. --network host turns both off. Then the application can
-send real emails and change real data.
+network of its own, with nothing but loopback. What it writes, in any folder, is thrown away
+after each run, and it reaches no Unix socket of this machine, except for the paths under
+share. --network host turns all that off. Then the application can send real emails and
+change real data.
 The containers of a compose file always run in a network of their own.
 
 The file needs only order. docs/reference/mailproof-yaml.md explains all fields.
@@ -138,7 +139,7 @@ func (f testFlags) check(file application.File) error {
 	case f.network != "none" && f.network != "host":
 		return fmt.Errorf("--network %q is none of none, host", f.network)
 	case file.Compose != "" && f.network != "none":
-		return errors.New("--network is not for a compose file: its containers cannot leave their network")
+		return errors.New("--network is not for a compose file: its containers and commands cannot leave their network")
 	}
 	known := faultNames(apptest.Faults())
 	for flag, names := range map[string][]string{"--only": f.only, "--skip": f.skip} {
@@ -292,8 +293,9 @@ func (f testFlags) ownNetworks(c apptest.Config, say func(string)) *apptest.Jobs
 	switch {
 	case c.File.Compose != "":
 		say("compose: one fault at a time, because the runs would share the project's ports and volumes")
+		return &apptest.Jobs{Most: 1, Say: say}
 	case f.network == "host":
-		say("--network host: one fault at a time; sendmail, the fixed ports and host names are not redirected. The application can reach real providers with its real keys, and other real systems")
+		say("--network host: one fault at a time; sendmail, the fixed ports and host names are not redirected. Nothing is isolated: the application can change real files and databases, and reach real providers with its real keys")
 	default:
 		return &apptest.Jobs{Most: f.jobs, Say: say}
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 
+	"mailproof/harness/targets/application/internal/standin"
 	"mailproof/harness/targets/application/internal/trust"
 )
 
@@ -30,8 +31,11 @@ rm -rf "$2"
 docker network ls -q --filter "name=^$1\$" | xargs -r docker network rm`
 
 // openProject makes a compose project that has only an internal network. It returns the variables that
-// lead "docker compose" to it, and the address of this machine in the network.
-func (s *System) openProject(ctx context.Context) (env map[string]string, gateway string, err error) {
+// lead "docker compose" to it, and the address of this process in the network.
+func (s *System) openProject(ctx context.Context) (env map[string]string, address string, err error) {
+	if !Isolated() {
+		return nil, "", errors.New("compose needs a process with a network of its own")
+	}
 	if s.project, err = os.MkdirTemp("", "mailproof-"); err != nil {
 		return nil, "", err
 	}
@@ -44,26 +48,32 @@ func (s *System) openProject(ctx context.Context) (env map[string]string, gatewa
 		return nil, "", err
 	}
 	s.services = func(context.Context) error {
-		if err := errors.Join(alive.Close(), remover.Wait()); err != nil {
+		if s.member != nil {
+			defer func() { _ = s.member.Close() }() // its container is gone by then
+		}
+		if err := errors.Join(standin.DropInterface(), alive.Close(), remover.Wait()); err != nil {
 			return fmt.Errorf("remove the containers of %s: %w; see %s", name, err, s.log("removal"))
 		}
 		return nil
 	}
 	env = map[string]string{"COMPOSE_PROJECT_NAME": name, "COMPOSE_FILE": filepath.Join(s.project, "compose.json")}
 	s.env = environment(env)
-	gateway, err = s.Output(ctx, "docker network create --internal "+name+" >&2 && docker network inspect --format '{{(index .IPAM.Config 0).Gateway}}' "+name)
-	return env, gateway, err
+	if err := s.shareEngine(ctx); err != nil {
+		return nil, "", err
+	}
+	address, err = s.joinNetwork(ctx)
+	return env, address, err
 }
 
 // writeProject writes the compose file of the project.
 func (s *System) writeProject(ctx context.Context) error {
-	read := s.shell("", "docker compose config --format json")
+	read := s.ownShell("", "docker compose config --format json")
 	read.Env = environment(map[string]string{"COMPOSE_FILE": s.file.Compose})
 	config, err := s.guardian.Run(ctx, s.dir, read)
 	if err != nil {
 		return err
 	}
-	if config, err = ownProject(config, s.project, s.settings); err == nil {
+	if config, err = ownProject(config, s.project, s.settings, machineFiles{s.shared, s.changesBelow}); err == nil {
 		config, err = trustingProject(config, s.certificates)
 	}
 	if err != nil {
@@ -82,7 +92,7 @@ func as[T any](v any) T {
 
 // ownProject changes the configuration of a compose project so that its containers share nothing with
 // others: no port, no volume, no network. The last part of dir names the new project and its network.
-func ownProject(config []byte, dir string, env map[string]string) ([]byte, error) {
+func ownProject(config []byte, dir string, env map[string]string, files machineFiles) ([]byte, error) {
 	var project object
 	if err := json.Unmarshal(config, &project); err != nil {
 		return nil, err
@@ -93,6 +103,10 @@ func ownProject(config []byte, dir string, env map[string]string) ([]byte, error
 	}
 	for name, s := range as[object](project["services"]) {
 		service := as[object](s)
+		if err := checkContained(service); err != nil {
+			return nil, fmt.Errorf("service %s: %w", name, err)
+		}
+		ownNamespaces(service)
 		if service["image"] == nil {
 			service["image"] = fmt.Sprintf("%s-%s", project["name"], name) // as "docker compose build" calls it
 		}
@@ -117,8 +131,15 @@ func ownProject(config []byte, dir string, env map[string]string) ([]byte, error
 		}
 		service["environment"] = variables
 		for _, mount := range as[[]any](service["volumes"]) {
-			if err := protect(as[object](mount), volumes, dir); err != nil {
+			if err := files.protect(as[object](mount), volumes, dir); err != nil {
 				return nil, fmt.Errorf("service %s: %w", name, err)
+			}
+		}
+	}
+	for _, kind := range []string{"configs", "secrets"} { // they are read-only bind mounts
+		for _, entry := range as[object](project[kind]) {
+			if file := as[string](as[object](entry)["file"]); isChannel(file) && !files.isShared(file) {
+				as[object](entry)["file"] = os.DevNull
 			}
 		}
 	}
@@ -147,18 +168,29 @@ func trustingProject(config []byte, dir string) ([]byte, error) {
 	return json.Marshal(project)
 }
 
+// machineFiles says how containers see those of the machine.
+type machineFiles struct {
+	shared  []string
+	changes func(folder string) string // see [System.changesBelow]
+}
+
+func (f machineFiles) isShared(path string) bool {
+	resolved, err := realPath(path)
+	return err == nil && insideAny(f.shared, resolved)
+}
+
 // protect lets a container see a file or a folder of this machine, but not change it: what the container
 // writes into the folder goes to dir.
-func protect(mount, volumes object, dir string) error {
-	if mount["type"] != "bind" {
+func (f machineFiles) protect(mount, volumes object, dir string) error {
+	source := as[string](mount["source"])
+	if mount["type"] != "bind" || f.isShared(source) {
 		return nil
 	}
-	source := as[string](mount["source"])
 	info, err := os.Stat(source)
 	if err == nil && !info.IsDir() {
 		mount["read_only"] = true
-		if info.Mode()&os.ModeSocket != 0 {
-			mount["source"] = os.DevNull // a program of this machine listens there, such as Docker
+		if isChannel(source) {
+			mount["source"] = os.DevNull // such as the socket of Docker
 		}
 		return nil
 	}
@@ -173,14 +205,21 @@ func protect(mount, volumes object, dir string) error {
 		return nil
 	}
 	written, scratch := filepath.Join(dir, name), filepath.Join(dir, name+"-scratch")
-	if strings.ContainsAny(source, `,:\`) { // they divide the options
-		link := filepath.Join(dir, name+"-source")
-		if err := os.Symlink(source, link); err != nil {
-			return err
+	var layers []string
+	for i, layer := range []string{f.changes(source), source} {
+		if strings.ContainsAny(layer, `,:\`) { // they divide the options
+			link := filepath.Join(dir, fmt.Sprintf("%s-layer-%d", name, i))
+			if err := os.Symlink(layer, link); err != nil {
+				return err
+			}
+			layer = link
 		}
-		source = link
+		if layer != "" {
+			layers = append(layers, layer)
+		}
 	}
-	options := "lowerdir=" + source + ",upperdir=" + written + ",workdir=" + scratch
+	// With an index, the kernel refuses a layer that another overlay writes to.
+	options := "lowerdir=" + strings.Join(layers, ":") + ",upperdir=" + written + ",workdir=" + scratch + ",index=off"
 	volumes[name] = object{"driver_opts": object{"type": "overlay", "device": "overlay", "o": options}}
 	// Containers may run as any user.
 	return errors.Join(os.Mkdir(written, 0o700), os.Mkdir(scratch, 0o700), os.Chmod(written, 0o777))

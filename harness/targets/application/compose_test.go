@@ -4,13 +4,18 @@ package application
 
 import (
 	"encoding/json"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
+
+func noChanges(string) string { return "" }
 
 func TestOwnProjectSharesNothingWithTheOriginal(t *testing.T) {
 	source, dir := t.TempDir(), filepath.Join(t.TempDir(), "mailproof-1")
@@ -42,7 +47,7 @@ func TestOwnProjectSharesNothingWithTheOriginal(t *testing.T) {
 	})
 	require.NoError(t, err)
 
-	config, err = ownProject(config, dir, map[string]string{"EMAIL_HOST": "a$b"})
+	config, err = ownProject(config, dir, map[string]string{"EMAIL_HOST": "a$b"}, machineFiles{changes: noChanges})
 	require.NoError(t, err)
 	var project object
 	require.NoError(t, json.Unmarshal(config, &project))
@@ -66,4 +71,34 @@ func TestOwnProjectSharesNothingWithTheOriginal(t *testing.T) {
 	}, services["web"])
 	require.Equal(t, object{"default": object{"aliases": []any{"db"}}}, as[object](services["database"])["networks"])
 	require.Equal(t, "service:web", as[object](services["proxy"])["network_mode"])
+}
+
+func TestOwnProjectReachesOnlyWhatIsShared(t *testing.T) {
+	machine := folderWith(t, t.TempDir(), texts{"uploads/file": ""})
+	pipe := filepath.Join(machine, "pipe")
+	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
+	own := func(service object) (project object, err error) {
+		config, err := json.Marshal(object{"services": object{"web": service}, "secrets": object{"key": object{"file": pipe}}})
+		require.NoError(t, err)
+		if config, err = ownProject(config, t.TempDir(), nil, machineFiles{realPaths(machine + "/uploads"), noChanges}); err != nil {
+			return nil, err
+		}
+		err = json.Unmarshal(config, &project)
+		return project, err
+	}
+	uploads := object{"type": "bind", "source": machine + "/uploads", "target": "/uploads"}
+	project, err := own(object{
+		"pid": "host", "ipc": "container:real", "uts": "host", "cgroup": "private", "use_api_socket": true, "privileged": false,
+		"volumes": []any{uploads, object{"type": "bind", "source": pipe, "target": "/pipe"}},
+	})
+	require.NoError(t, err)
+	web := as[object](as[object](project["services"])["web"])
+	require.ElementsMatch(t, []string{"cgroup", "environment", "image", "networks", "privileged", "volumes"}, slices.Collect(maps.Keys(web)))
+	require.Equal(t, []any{uploads, object{"type": "bind", "source": os.DevNull, "target": "/pipe", "read_only": true}}, web["volumes"])
+	require.Equal(t, object{"key": object{"file": os.DevNull}}, project["secrets"])
+
+	for setting, value := range (object{"privileged": true, "devices": []any{"/dev/sda"}, "device_cgroup_rules": []any{"b 8:* rw"}, "provider": object{"type": "cloud"}}) {
+		_, err := own(object{setting: value})
+		require.ErrorContains(t, err, "service web: "+setting+" lets it change this machine")
+	}
 }

@@ -118,7 +118,7 @@ func namesOf(name string, service, client object) []string {
 // startProxies returns their address. Each port opens when the server's own does, so that a
 // container which waits for the port waits as long as without a proxy.
 func (v server) startProxies(ctx context.Context) (string, error) {
-	in, address, err := v.system.startStandIn(ctx, v.service)
+	in, address, err := v.system.startStandIn(ctx, "proxy."+v.service)
 	if err != nil {
 		return "", err
 	}
@@ -177,20 +177,21 @@ func (v server) dial(ctx context.Context, port uint16) (net.Conn, error) {
 	return wire.Dial(ctx, net.JoinHostPort(c.address, strconv.Itoa(int(port))))
 }
 
-// startStandIn starts a container whose ports belong to this process, and returns its address.
-func (s *System) startStandIn(ctx context.Context, service string) (in *standin.StandIn, address string, err error) {
+// startStandIn starts a container whose ports belong to this process, and returns its address. more are options of "docker run".
+func (s *System) startStandIn(ctx context.Context, name string, more ...string) (in *standin.StandIn, address string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	project := filepath.Base(s.project)
 	in, err = standin.Start(ctx, filepath.Join(s.project, "socket"), func(options []string, command string) (err error) {
+		options = append(options, more...)
 		for i, option := range options {
 			options[i] = "'" + strings.ReplaceAll(option, "'", `'\''`) + "'"
 		}
-		address, err = s.Output(ctx, fmt.Sprintf(`set -e
+		address, err = s.ownOutput(ctx, fmt.Sprintf(`set -e
 docker image inspect %[1]s >/dev/null 2>&1 || head -c 1024 /dev/zero | docker import - %[1]s >/dev/null
-id=$(docker run --detach --name %[1]s.proxy.%[5]s --network %[1]s --label mailproof.project=%[1]s %[2]s %[1]s %[3]s)
+id=$(docker run --detach --name %[1]s.%[5]s --network %[1]s --label mailproof.project=%[1]s %[2]s %[1]s %[3]s)
 [ "$(docker inspect --format '{{.State.Running}}' $id)" = true ] || { docker logs $id >&2; exit 1; }
-docker inspect --format '%[4]s' $id`, project, strings.Join(options, " "), command, addressFormat, service))
+docker inspect --format '%[4]s' $id`, project, strings.Join(options, " "), command, addressFormat, name))
 		return err
 	})
 	return in, address, err
@@ -264,7 +265,7 @@ func (s *System) KillOneOff(ctx context.Context, address netip.Addr) error {
 	if s.project == "" {
 		return nil
 	}
-	_, err := s.Output(ctx, fmt.Sprintf(`docker ps --quiet --filter label=com.docker.compose.project=$COMPOSE_PROJECT_NAME --filter label=com.docker.compose.oneoff=True |
+	_, err := s.ownOutput(ctx, fmt.Sprintf(`docker ps --quiet --filter label=com.docker.compose.project=$COMPOSE_PROJECT_NAME --filter label=com.docker.compose.oneoff=True |
 while read -r id; do [ "$(docker inspect --format '%s' $id)" != '%s ' ] || docker kill $id; done`, addressFormat, address))
 	return err
 }

@@ -26,6 +26,9 @@ func TestContainersReachTheirServersThroughProxies(t *testing.T) {
 	if out, err := exec.CommandContext(ctx, "sh", "-c", "docker compose ls && docker image inspect redis:8-alpine").CombinedOutput(); err != nil {
 		t.Skipf("it needs docker compose and the image redis:8-alpine: %s", out)
 	}
+	if !isolate(t) {
+		return
+	}
 	f := loadIn(t, "compose: compose.yaml\n", texts{"compose.yaml": watchedProject})
 	m, err := Open(ctx, f, t.TempDir(), func(string, string) {})
 	require.NoError(t, err)

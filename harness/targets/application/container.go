@@ -44,10 +44,10 @@ func (s *System) startContainers(ctx context.Context, copies int) error {
 
 // up runs "docker compose up", and adds a process for each new container.
 func (s *System) up(ctx context.Context, arguments string) error {
-	if _, err := s.Output(ctx, "docker compose up --detach --no-recreate "+arguments); err != nil {
+	if _, err := s.ownOutput(ctx, "docker compose up --detach --no-recreate "+arguments); err != nil {
 		return err
 	}
-	all, err := s.Output(ctx, describe)
+	all, err := s.ownOutput(ctx, describe)
 	for line := range strings.Lines(all) {
 		var id, name, policy string
 		program := Program{Again: time.Second}
@@ -101,20 +101,20 @@ func (s *System) container(name, id string) func(context.Context) (life, error) 
 			since = time.Now().Unix()
 		}
 		c := &container{system: s, id: id}
-		out, err := s.Output(ctx, start+"docker inspect --format '{{.State.Pid}} "+addressFormat+"' "+id)
+		out, err := s.ownOutput(ctx, start+"docker inspect --format '{{.State.Pid}} "+addressFormat+"' "+id)
 		if err != nil {
 			return nil, err
 		}
 		_, _ = fmt.Sscan(out, &c.pid, &c.address) // one that has ended has no address
 		start = "docker start " + id + " >&2 && "
 		follow := fmt.Sprintf("docker logs --follow --since %d %s; exit $(docker wait %s)", since, id, id)
-		c.Process, err = s.guardian.Launch(ctx, s.shell(name, follow))
+		c.Process, err = s.guardian.Launch(ctx, s.ownShell(name, follow))
 		return c, err
 	}
 }
 
 func (c *container) docker(ctx context.Context, command string) error {
-	_, err := c.system.Output(ctx, "docker "+command+" "+c.id)
+	_, err := c.system.ownOutput(ctx, "docker "+command+" "+c.id)
 	return err
 }
 

@@ -61,7 +61,7 @@ func diskFor(memory, disk string) (string, error) {
 // makeLayers makes the folders that keep what the run changes.
 func (s *System) makeLayers() (err error) {
 	layers := filepath.Dir(s.changes())
-	if s.file.CopyFolder {
+	if s.file.CopyFolder || s.file.Compose != "" { // the engine cannot see the run's memory
 		s.disk, err = os.MkdirTemp(s.machine.Snapshots.Dir, "layers")
 	} else {
 		s.disk, err = diskFor(layers, s.machine.Snapshots.Dir)

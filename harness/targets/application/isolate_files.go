@@ -30,6 +30,9 @@ func (f File) sharedPaths() (paths []string, err error) {
 	return paths, nil
 }
 
+// reachable are the paths of the machine that the commands really reach.
+func (s *System) reachable() []string { return slices.Concat(s.shared, realPaths(s.engine)) }
+
 func (s *System) newSandbox() (err error) {
 	changes := filepath.Join(s.scratch, outsideFolder)
 	options, _ := overlayOptions(filepath.Dir(changes))
@@ -39,7 +42,7 @@ func (s *System) newSandbox() (err error) {
 	s.sandbox, err = sandbox.New(sandbox.Config{
 		Dir: filepath.Join(s.scratch, "sandbox"), Changes: changes, Work: changes + "-work", Options: options,
 		Memo: s.machine.Snapshots.Dir, Used: s.file.usedFolders(),
-	}, s.shared)
+	}, s.reachable())
 	return err
 }
 
@@ -86,7 +89,7 @@ func (s *System) buildSandbox() error {
 			writable = append(writable, v.home)
 		}
 	}
-	for _, path := range slices.Concat(realPaths(writable...), s.shared) {
+	for _, path := range slices.Concat(realPaths(writable...), s.reachable()) {
 		binds = append(binds, sandbox.Bind{Source: path, Target: path})
 	}
 	readable := []string{s.certificates, s.project}
@@ -146,7 +149,7 @@ func (s *System) sandboxHints(said string) (hints []string) {
 // refusedSockets has those that the sandbox has seen tried, and any other of the machine that the logs name.
 func (s *System) refusedSockets(logs string) []string {
 	sockets := s.sandbox.Refused()
-	own := slices.Concat(s.shared, s.ownPaths())
+	own := slices.Concat(s.reachable(), s.ownPaths())
 	for _, path := range realPaths(pathsIn(logs)...) {
 		if sandbox.IsSocket(path) && !insideAny(own, path) {
 			sockets = append(sockets, path)

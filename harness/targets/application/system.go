@@ -24,6 +24,7 @@ import (
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/targets/application/internal/names"
 	"mailproof/harness/targets/application/internal/sandbox"
+	"mailproof/harness/targets/application/internal/standin"
 	"mailproof/internal/snapshot"
 )
 
@@ -50,7 +51,9 @@ type System struct {
 	variables    map[string]string // that env has on top of the caller's
 	env          []string
 	port         string
-	project      string // folder of the compose project, "" without one
+	project      string           // folder of the compose project, "" without one
+	engine       string           // its socket
+	member       *standin.StandIn // see [System.joinNetwork]
 	services     func(context.Context) error
 	scratch      string // in memory; "" without [Isolate]
 	folder       string // see protectFolder
@@ -160,7 +163,9 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 
 func (s *System) setEnvironment(services map[string]string) (err error) {
 	port, _ := strconv.Atoi(s.port)
-	s.strays = watchStrays(port)
+	if s.file.Compose == "" {
+		s.strays = watchStrays(port)
+	}
 	s.settings = s.mailVariables()
 	v := map[string]string{"PORT": s.port, "RUN_DIR": s.runDir()}
 	if Isolated() { // elsewhere the application may need its real keys for other services
@@ -299,6 +304,12 @@ func (s *System) RunWith(ctx context.Context, name, line string, variables map[s
 // Output runs a command to its end and returns what it printed.
 func (s *System) Output(ctx context.Context, line string) (string, error) {
 	out, err := s.guardian.Run(ctx, s.dir, s.shell("", line))
+	return strings.TrimSpace(string(out)), err
+}
+
+// ownOutput is [System.Output] for a line of mailproof itself.
+func (s *System) ownOutput(ctx context.Context, line string) (string, error) {
+	out, err := s.guardian.Run(ctx, s.dir, s.ownShell("", line))
 	return strings.TrimSpace(string(out)), err
 }
 

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package standin lets this process listen at an address inside a network of containers.
 //
 // Only root can enter the network of a container. So this program runs once more, in a container
@@ -34,20 +36,35 @@ func init() {
 	os.Exit(0)
 }
 
-// serve answers each port with a socket that listens there, or with the text of an error.
+// serve answers each port with a socket that listens there, and a network namespace by moving its interface
+// there. After a failure, it answers with the text of the error.
 func serve(path string) error {
 	outside, err := net.DialUnix("unixpacket", nil, &net.UnixAddr{Name: path})
-	for err == nil {
-		var port uint16
-		if err = binary.Read(outside, binary.BigEndian, &port); err != nil {
-			break
+	if err != nil {
+		return err
+	}
+	for {
+		port := make([]byte, portSize)
+		control := make([]byte, syscall.CmsgSpace(4))
+		_, controls, _, _, err := outside.ReadMsgUnix(port, control)
+		if err != nil {
+			return err
 		}
-		if failed := handOver(outside, port); failed != nil {
-			_, err = io.WriteString(outside, failed.Error())
+		if controls > 0 {
+			err = giveInterface(outside, control[:controls])
+		} else {
+			err = handOver(outside, binary.BigEndian.Uint16(port))
+		}
+		if err == nil {
+			continue
+		}
+		if _, err := io.WriteString(outside, err.Error()); err != nil {
+			return err
 		}
 	}
-	return err
 }
+
+const portSize = 2
 
 func handOver(to *net.UnixConn, port uint16) error {
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{Port: int(port)})
@@ -128,17 +145,24 @@ func (s *StandIn) Listen(port uint16) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	messages, err := syscall.ParseSocketControlMessage(control[:controls])
+	socket, err := receivedFile(control[:controls])
+	if err != nil {
+		return nil, fmt.Errorf("no socket for port %d: %s: %w", port, text[:n], err)
+	}
+	defer func() { _ = socket.Close() }()
+	return net.FileListener(socket)
+}
+
+func receivedFile(control []byte) (*os.File, error) {
+	messages, err := syscall.ParseSocketControlMessage(control)
 	if err != nil || len(messages) != 1 {
-		return nil, errors.Join(fmt.Errorf("no socket for port %d: %s", port, text[:n]), err)
+		return nil, errors.Join(errors.New("no file was received"), err)
 	}
 	fds, err := syscall.ParseUnixRights(&messages[0])
 	if err != nil {
 		return nil, err
 	}
-	socket := os.NewFile(uintptr(fds[0]), "socket")
-	defer func() { _ = socket.Close() }()
-	return net.FileListener(socket)
+	return os.NewFile(uintptr(fds[0]), "received"), nil
 }
 
 // Close ends the program in the container.
