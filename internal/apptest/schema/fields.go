@@ -16,7 +16,7 @@ var fields = []field{
 	{"prepare", "command", "", "Runs before the processes start, typically to migrate the database. With `compose`, it runs after the containers have started."},
 	{"prepare-each-run", "boolean or `never`", "false", "`yes` runs `prepare` for every fault, instead of restoring a snapshot of its result. `never` insists on the snapshot."},
 	{"copy-folder", "boolean", "false", "Gives each run a real copy of the folder, in `$TMPDIR`. Slower than the default overlay, in which only root can rename an existing folder."},
-	{"share", "list", "", "Files, folders and Unix sockets of your machine that the application **really changes and reaches**. Each must exist, and may be relative to this file, or use `~` and your shell's variables."},
+	{"share", "list", "", "Files, folders and Unix sockets of your machine that the application really changes and reaches. All others are isolated. Each must exist, and may be relative to this file, or use `~` and your shell's variables."},
 	{"processes", "map", "", "Up to 50 processes, started in this order. Each is a command, or a map with `run`. Names consist of letters, digits, `-` and `_`."},
 	{"processes.NAME.run", "command", "", "Starts the process, which must stay in the foreground."},
 	{"processes.NAME.again", "duration", "1s", "The delay before a restart, whenever the process exits. For a cron job, this is its interval."},
