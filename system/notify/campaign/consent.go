@@ -154,8 +154,10 @@ func (t *table) checkConsent(cells []string, line int) error {
 		switch {
 		case s.says == subscribed, s.says == unclear && !g.strict:
 			continue
-		case s.says == left:
+		case s.says == left && g.kind == optOutTimeColumn: // each time would be a warning of its own
 			t.notes.line(line, fmt.Sprintf("skipped: column %.60q says that the recipient wants no marketing", s.column))
+		case s.says == left:
+			t.notes.line(line, fmt.Sprintf("skipped: column %s, so the recipient wants no marketing", s))
 		case isEmpty(s.cell):
 			t.notes.line(line, fmt.Sprintf("skipped: column %.60q is empty, which is no consent", s.column))
 		default:

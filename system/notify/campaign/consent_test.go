@@ -16,6 +16,7 @@ func TestAnUnknownValueIsCountedAndQuoted(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Receipt{Campaign: r.ID, Read: 4, New: 1, OptedOut: 3}, receipt)
 	require.Contains(t, fmt.Sprint(r.Report.Warnings), `line 2 and 1 more: skipped: column "Status" is "inactive"`)
+	require.Contains(t, fmt.Sprint(r.Report.Warnings), `line 3: skipped: column "Status" is "Abgemeldet"`)
 }
 
 func TestColumnsAboutSomethingElseStopNoRow(t *testing.T) {

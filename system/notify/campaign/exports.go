@@ -26,12 +26,15 @@ func realName(name string) string {
 	return name
 }
 
-// warnOfSecondSeparator finds the header email,name;;; of a file that a spreadsheet has read as one column and saved.
-func (t *table) warnOfSecondSeparator() {
-	last := t.columns.names[len(t.columns.names)-1]
-	if end := last[len(strings.TrimRight(last, separators)):]; end != "" {
-		t.notes.add(fmt.Sprintf("the header ends in %.20q, but the separator is %q: if the rows end so too, that is read as a part of their last cell", end, t.seps))
+// withoutPadding drops the end of each row of a file that a spreadsheet has read as one column and saved. Its header
+// reads email,name;;; and its rows end likewise.
+func (c columns) withoutPadding(cells []string) []string {
+	last := len(c.names) - 1
+	padding := c.names[last][len(strings.TrimRight(c.names[last], separators)):]
+	if last < len(cells) {
+		cells[last] = strings.TrimRight(cells[last], padding)
 	}
+	return cells
 }
 
 // flagColumn is an unused column that has had nothing but yes and no so far. It may say who has opted out.

@@ -128,7 +128,6 @@ func TestWarningsAboutAnExport(t *testing.T) {
 		{"email,SMS Opt Out\na@x.test,true", `"SMS Opt Out" has only yes and no`},
 		{"email,Weekly\n" + strings.Repeat("a@x.test,\n", headRows) + "b@x.test,x", `"Weekly" has only yes and no`},
 		{"email,No. Emails\n" + strings.Repeat("a@x.test,1\n", headRows) + "b@x.test,2", ""},
-		{"email,name;;;\na@x.test,Ann;;;", `the header ends in ";;;"`},
 	} {
 		r := list(c.body)
 		r.Template = "news"

@@ -251,7 +251,6 @@ func (t *table) useColumns(to int, r Request) error {
 	if err := c.useOwnFields(r.templates.Fields(r.Template)); err != nil {
 		return err
 	}
-	t.warnOfSecondSeparator()
 	var ignored []string
 	for i, name := range c.names {
 		if c.fields[i] == unused && c.own[i] == "" && name != "" {

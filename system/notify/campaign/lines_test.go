@@ -60,6 +60,7 @@ func TestTheSameListInEachForm(t *testing.T) {
 		"CSV":                csv,
 		"CR":                 strings.ReplaceAll(csv, "\n", "\r"),
 		"Excel":              bom + "To;Name\r\na@x.test;Anna Müller\r\n;\r\nb@x.test\r\n;\r\n",
+		"saved twice":        "email,unsubscribed,name;;;\na@x.test,,Anna Müller;;;\nb@x.test,,;;;",
 		"sep line":           "sep=|\n" + strings.ReplaceAll(csv, ",", "|"),
 		"Unicode text":       encoded(t, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), strings.ReplaceAll(csv, ",", "\t")),
 		"titles":             "Email list, spring\nMade by boss@x.test on Monday,\n\n" + csv,

@@ -219,6 +219,7 @@ func (t *table) fill(one *Line, r row) error {
 	if len(cells) > len(c.names) && slices.ContainsFunc(cells[len(c.names):], filled) {
 		return fmt.Errorf("%d cells, but the header has %d: put a cell that holds %q in quotes", len(cells), len(c.names), t.seps)
 	}
+	cells = c.withoutPadding(cells)
 	t.watchFlags(cells)
 	if err := t.checkStatus(one, cells); err != nil && strings.Contains(r.text, "@") { // else the missing address is the cause
 		return err
