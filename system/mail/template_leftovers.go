@@ -60,7 +60,8 @@ var (
 func readDeclared(folder string) (declared []string, err error) {
 	text, err := readBeside(folder, declaredFile)
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && line != "#" && !strings.HasPrefix(line, "# ") {
+		line = strings.TrimSpace(line)
+		if line != "" && line != "#" && !strings.HasPrefix(line, "# ") {
 			declared = append(declared, line)
 		}
 	}

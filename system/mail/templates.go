@@ -238,10 +238,12 @@ func (t *Templates) Fields(name string) (fields []string) {
 // the reader asked for another language than that.
 func (t *Templates) Locale(name, wanted string) (used string, ok bool) {
 	locales := t.Locales(name)
-	if used = closestLocale(locales, wantedTag(wanted)); used != "" {
+	used = closestLocale(locales, wantedTag(wanted))
+	if used != "" {
 		return used, true
 	}
-	if used = cmp.Or(closestLocale(locales, t.fallbackLocale()), closestLocale(locales, defaultLocale)); len(locales) == 1 {
+	used = cmp.Or(closestLocale(locales, t.fallbackLocale()), closestLocale(locales, defaultLocale))
+	if len(locales) == 1 {
 		used = locales[0]
 	}
 	return used, used != "" && localeTag(wanted) == ""

@@ -40,8 +40,9 @@ func TestColumnsAboutSomethingElseStopNoRow(t *testing.T) {
 func TestTheLastRowOfAStatusDecidesAboutTheFirst(t *testing.T) {
 	t.Parallel()
 	const rows = 3 * headRows
-	for _, padding := range []int{0, maxHeadBytes / headRows} {
-		waiting := "email,Status,unused\n" + strings.Repeat("a@x.test,pending,"+strings.Repeat("x", padding)+"\n", rows)
+	for _, padding := range []int{0, maxHeadBytes / (rows - headRows - 10)} {
+		waiting := "email,Status,unused\n" + strings.Repeat("a@x.test,pending,text\n", headRows) +
+			strings.Repeat("a@x.test,pending,"+strings.Repeat("x", padding)+"\n", rows-headRows) // the last ten are spooled
 		for last, want := range map[string]int{"shipped": 0, "subscribed": rows, "unsubscribed": rows + 1} {
 			r := list(waiting + "b@x.test," + last + "\nnobody")
 			receipt, err := dryRun(t, r, nil)

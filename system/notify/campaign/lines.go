@@ -92,7 +92,8 @@ func openLines(r Request, n *notes) (*lines, error) {
 	case len(start) == 2 && start[0] == '[' && strings.Contains("{\"]\r\n", start[1:]):
 		l.read = jsonValues(t, object, true)
 	default:
-		if l.read, err = openTable(t, r, n, &l.spool); err != nil {
+		l.read, err = openTable(t, r, n, &l.spool)
+		if err != nil {
 			l.close()
 		}
 		return l, err

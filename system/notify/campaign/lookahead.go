@@ -22,7 +22,8 @@ func (t *table) settleGates() error {
 	}
 	for t.hasOpenGate() && t.headErr == nil {
 		var r row
-		if r, t.headErr = t.readRow(); t.headErr != nil {
+		r, t.headErr = t.readRow()
+		if t.headErr != nil {
 			break
 		}
 		t.tightenGates(r)

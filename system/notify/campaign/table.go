@@ -231,7 +231,8 @@ func (t *table) fill(one *Line, r row) error {
 		if f == unused && c.own[i] == "" {
 			continue
 		}
-		if v[f], err = c.value(i, cell); err != nil {
+		v[f], err = c.value(i, cell)
+		if err != nil {
 			return err
 		}
 		if c.own[i] != "" && v[f] != "" {
