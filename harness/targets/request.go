@@ -62,7 +62,8 @@ func (m *Monolith) Request(ctx context.Context, o *evidence.Op, way Way) {
 	method, path, body := http.MethodPost, "/orders/"+o.Booking+"/"+o.Name, any(map[string]any{})
 	switch o.Name {
 	case "confirm":
-		path, body = "/orders", orderOf(o.Booking, o.Recipient)
+		path = "/orders"
+		body = orderOf(o.Booking, o.Recipient)
 	case "ask":
 		method, path, body = http.MethodGet, "/orders/"+o.Booking, nil
 	}
