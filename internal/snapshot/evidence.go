@@ -45,8 +45,8 @@ func Deadlines(data []byte, began, now time.Time) (found []time.Time) {
 }
 
 // Leftovers lists the descendants of a guardian that belong to an application's commands. Unlike
-// the services, these have mounts of their own.
-func Leftovers(guardian int) (pids []int) {
+// the services, these have mounts of their own: neither those of this process, nor the namespace ofServices.
+func Leftovers(guardian int, ofServices string) (pids []int) {
 	all, _ := procfs.AllProcs()
 	children := map[int][]int{}
 	for _, p := range all {
@@ -56,7 +56,7 @@ func Leftovers(guardian int) (pids []int) {
 	}
 	own, _ := os.Readlink("/proc/self/ns/mnt")
 	for next := children[guardian]; len(next) > 0; next = append(next[1:], children[next[0]]...) {
-		if its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", next[0])); err == nil && its != own {
+		if its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", next[0])); err == nil && its != own && its != ofServices {
 			pids = append(pids, next[0])
 		}
 	}

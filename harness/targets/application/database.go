@@ -37,8 +37,8 @@ func (v *database) data() string { return filepath.Join(v.home, "data") }
 
 // newServer makes its folders. They are empty, unless the system is a copy.
 func (s *System) newServer(ctx context.Context, name string) (*database, error) {
-	home, err := s.guardian.TempDir(ctx, "mailproof-"+name+"-")
-	if err != nil {
+	home := filepath.Join(s.homes, name)
+	if err := errors.Join(os.Mkdir(home, 0o700), os.Chmod(home, 0o711)); err != nil { // a server may run as another user
 		return nil, err
 	}
 	v := &database{name: name, home: home, guardian: s.guardian}
@@ -103,7 +103,7 @@ func (s *System) serve(ctx context.Context, v *database, port int, command func(
 			return err
 		}
 	}
-	v.command = command(v.port)
+	v.command = s.inSandbox(command(v.port))
 	v.command.Stdout, v.command.Stderr = s.log(v.name), s.log(v.name)
 	if err := v.start(ctx); err != nil || s.watch == nil {
 		return err

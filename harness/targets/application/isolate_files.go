@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/infra/guardian"
 	"mailproof/harness/targets/application/internal/sandbox"
 	"mailproof/internal/snapshot"
 )
@@ -83,13 +84,7 @@ func (s *System) buildSandbox() error {
 		return err
 	}
 	binds := []sandbox.Bind{{Source: s.folder, Target: dir}}
-	writable := []string{s.scratch}
-	for _, v := range s.servers {
-		if v.name == MySQL { // for its socket
-			writable = append(writable, v.home)
-		}
-	}
-	for _, path := range slices.Concat(realPaths(writable...), s.reachable()) {
+	for _, path := range slices.Concat(realPaths(s.scratch, s.homes), s.reachable()) {
 		binds = append(binds, sandbox.Bind{Source: path, Target: path})
 	}
 	readable := []string{s.certificates, s.project}
@@ -103,6 +98,27 @@ func (s *System) buildSandbox() error {
 		return fmt.Errorf("protect the machine's files from changes: %w", err)
 	}
 	return nil
+}
+
+// inSandbox lets a database server see the files that the commands see. A client can make it read and write them, as with COPY.
+func (s *System) inSandbox(c guardian.Command) guardian.Command {
+	if s.sandbox == nil {
+		return c
+	}
+	words := s.sandbox.Enter()
+	if c.User != nil {
+		words = append(words, fmt.Sprint("--setuid=", c.User.UID), fmt.Sprint("--setgid=", c.User.GID))
+	}
+	words = append(words, "/bin/sh", "-c", `cd "$0" && exec "$@"`, c.Dir, c.Path)
+	c.Path = words[0]
+	c.Args = append(words[1:], c.Args...)
+	c.User = nil
+	return c
+}
+
+// leftovers lists the processes that the file's commands have left.
+func (s *System) leftovers() []int {
+	return snapshot.Leftovers(s.guardian.PID(), s.sandbox.MountNamespace())
 }
 
 // TempDir is a folder in which the commands see the files that the caller makes.

@@ -3,6 +3,7 @@
 package application
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"net"
@@ -213,6 +214,24 @@ func TestFoldersAndSocketsUnderShareAreReal(t *testing.T) {
 	_, _, err := startIn(t, loadIn(t, "share: ~/missing", nil))
 	require.ErrorContains(t, err, "lists "+machine+"/missing, which cannot be found")
 	require.NotErrorIs(t, err, ErrHarness)
+}
+
+func TestDatabaseServersSeeTheFilesOfTheRun(t *testing.T) {
+	if os.Getuid() == 0 && !Isolated() {
+		const nobody = 65534 // Postgres needs a user with a name
+		runAs(t, nobody, "^"+t.Name()+"$")
+	}
+	if !isolate(t) {
+		return
+	}
+	outside := t.TempDir()
+	require.NoError(t, errors.Join(os.Chmod(filepath.Dir(outside), 0o755), os.Chmod(outside, 0o777)))
+	t.Setenv("OUT", outside)
+	f := loadIn(t, "services: [postgres]", nil)
+	got := runOnce(t, savingMachine(t, f), f, `echo 7 > $OUT/seed
+		psql -q -c "create table t (n int); copy t from '$OUT/seed'; copy t to '$OUT/export'" && cat $OUT/export`)
+	require.Equal(t, "7", got)
+	require.NoFileExists(t, outside+"/export")
 }
 
 func TestShareRefusesWhatIsNoPathOfTheMachine(t *testing.T) {

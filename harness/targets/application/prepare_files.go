@@ -81,10 +81,7 @@ func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFile
 // ownPaths are those of mailproof and of the kernel.
 func (s *System) ownPaths() []string {
 	store := s.machine.Snapshots
-	paths := []string{"/proc", "/sys", s.scratch, s.certificates, filepath.Dir(s.dir), store.Dir, store.Cache.Dir, store.Cache.File}
-	for _, v := range s.servers {
-		paths = append(paths, v.home)
-	}
+	paths := []string{"/proc", "/sys", s.scratch, s.homes, s.certificates, filepath.Dir(s.dir), store.Dir, store.Cache.Dir, store.Cache.File}
 	if clock := s.machine.Clock; clock != nil {
 		paths = append(paths, clock.dir)
 	}

@@ -110,7 +110,7 @@ func TestOnlyWhatPrepareDidTurnsItsSnapshotOff(t *testing.T) {
 			require.Equal(t, c.why == "", first == second, "prepare ran once: %s", m.Snapshots.WhyNot)
 			require.Contains(t, m.Snapshots.WhyNot, c.why)
 			if c.why == "" {
-				require.Empty(t, snapshot.Leftovers(m.guardian.PID()))
+				require.Empty(t, snapshot.Leftovers(m.guardian.PID(), ""))
 			}
 		})
 	}

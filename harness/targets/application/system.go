@@ -69,6 +69,7 @@ type System struct {
 	strays       *strays
 	watch        *watch
 	servers      []*database
+	homes        string // has a folder for each of these
 	brokers      []broker
 	addresses    snapshot.Addresses
 	saves        bool // what prepare makes
@@ -122,10 +123,10 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 	s.chooseOrigin(name)
 	var services map[string]string
 	host := "127.0.0.1"
-	if f.Compose == "" {
-		services, err = s.startServices(ctx, name)
-	} else {
+	if f.Compose != "" {
 		services, host, err = s.openProject(ctx)
+	} else {
+		s.homes, err = s.guardian.TempDir(ctx, "mailproof-services-")
 	}
 	if err != nil {
 		return s, err
@@ -143,6 +144,11 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 	}
 	for _, step := range []func() error{s.redirect, s.redirectHosts, s.coverLibraries, s.buildSandbox} {
 		if err := step(); err != nil {
+			return s, err
+		}
+	}
+	if f.Compose == "" {
+		if services, err = s.startServices(ctx, name); err != nil {
 			return s, err
 		}
 	}
@@ -360,7 +366,7 @@ func (s *System) Close(ctx context.Context) error {
 		errs = append(errs, p.stop(ctx))
 	}
 	if s.saves || s.restored { // what is left would reach the next run, which has the same ports
-		for _, pid := range snapshot.Leftovers(s.guardian.PID()) {
+		for _, pid := range s.leftovers() {
 			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
 			for ctx.Err() == nil && !guardian.Ended(pid) {
 				time.Sleep(time.Millisecond)
@@ -375,7 +381,7 @@ func (s *System) Close(ctx context.Context) error {
 		errs = append(errs, v.close(ctx))
 	}
 	s.strays.close()
-	errs = append(errs, s.keepWritten(), s.forgetFolders(), s.names.Close())
+	errs = append(errs, s.keepWritten(), s.forgetFolders(), s.names.Close(), os.RemoveAll(s.homes))
 	if s.SMTP != nil {
 		errs = append(errs, s.SMTP.Close())
 	}

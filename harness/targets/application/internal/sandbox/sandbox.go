@@ -163,11 +163,25 @@ func onSpareThread(do func() error) error {
 // Command returns the words that run a command in the sandbox. Each gets a mount namespace of its own, by which
 // its descendants are known.
 func (s *Sandbox) Command(words ...string) []string {
+	return slices.Concat(s.Enter(), []string{"/usr/bin/unshare", "--mount"}, words)
+}
+
+// Enter returns the words that run a command in the sandbox's own [Sandbox.MountNamespace]. Options of nsenter may follow.
+func (s *Sandbox) Enter() []string {
 	enter := []string{"/usr/bin/nsenter"}
 	for option, file := range s.namespaces {
 		enter = append(enter, fmt.Sprintf("--%s=/proc/%d/fd/%d", option, os.Getpid(), file.Fd()))
 	}
-	return slices.Concat(enter, []string{"/usr/bin/unshare", "--mount"}, words)
+	return enter
+}
+
+// MountNamespace names it as /proc does. It is "" if s is nil or not built.
+func (s *Sandbox) MountNamespace() string {
+	if s == nil || s.namespaces["mount"] == nil {
+		return ""
+	}
+	name, _ := os.Readlink(DescriptorPath(int(s.namespaces["mount"].Fd())))
+	return name
 }
 
 // Entering reports whether a process with this name is a [Sandbox.Command] that may not have its own namespace yet.
