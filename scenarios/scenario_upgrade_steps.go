@@ -60,7 +60,8 @@ func upgradeSteps(env *Env, target upgradable) []faults.Outage {
 // rolling alternates between the services, so that each of today's works with an old one. The rollback
 // comes last, so that the old programs meet what today's have stored.
 func (u upgrading) rolling() []faults.Outage {
-	upgrade, rollBack := u.target.Upgrade, u.target.RollBack
+	upgrade := u.target.Upgrade
+	rollBack := u.target.RollBack
 	return []faults.Outage{
 		u.thenBothSend(u.migrated()),
 		u.replaced(upgrade, faults.Ended("notifyd-replaced", u.stoppable("notifyd-1"))),

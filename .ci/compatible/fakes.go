@@ -75,7 +75,8 @@ func breaks(then, now *types.Package) (messages []string) {
 // apidiff stops at the edge of a package.
 func breaksBehindAliases(then, now *types.Package) (messages []string) {
 	for _, name := range then.Scope().Names() {
-		old, current := internalTypeOf(then, name), internalTypeOf(now, name)
+		old := internalTypeOf(then, name)
+		current := internalTypeOf(now, name)
 		if old == nil || current == nil {
 			continue
 		}

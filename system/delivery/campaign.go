@@ -70,7 +70,8 @@ func (s *Store) Campaign(ctx context.Context, campaignID string) (CampaignState,
 	if c.StoppedAt, err = s.CampaignStopped(ctx, campaignID); err != nil {
 		return c, err
 	}
-	if c.Purged, err = s.CampaignPurged(ctx, campaignID); err != nil {
+	c.Purged, err = s.CampaignPurged(ctx, campaignID)
+	if err != nil {
 		return c, err
 	}
 	res, err := s.db.Query(ctx, sqlCampaignState, campaignID)

@@ -206,7 +206,8 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	defer s.close()
 	defer s.depth.Close()
 	defer s.sampler.close()
-	if s.renderer, err = newRenderer(cfg, s.templates, s.links, log); err != nil {
+	s.renderer, err = newRenderer(cfg, s.templates, s.links, log)
+	if err != nil {
 		return err
 	}
 	if err := s.addLanes(); err != nil {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/pem"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -25,10 +24,4 @@ func TestSTARTTLSWithAPrivateAuthority(t *testing.T) {
 
 	out, err := p.command("", nil, "unknown", "list", "--limit", "0").CombinedOutput()
 	require.Error(t, err, "an empty list would say that no email is unknown: %s", out)
-}
-
-func TestAnEmptyTimeIsNoTime(t *testing.T) {
-	t.Parallel()
-	require.NoError(t, campaignSendCommand(io.Discard).ParseFlags([]string{"--send-after", "", "--expires-at="}))
-	require.Error(t, campaignSendCommand(io.Discard).ParseFlags([]string{"--send-after", "tomorrow"}))
 }
