@@ -207,6 +207,7 @@ func (x *variantRun) meta() *evidence.Meta {
 	meta.Params[evidence.ParamReportsReplays] = "true"
 	if x.variant.Release == "" {
 		meta.Params[evidence.ParamRequiresGeneration] = "true"
+		meta.Params[evidence.ParamAwaitsKafka] = "true"
 	}
 	if s.System.SMS {
 		meta.Params[evidence.ParamSMSPolicy] = x.variant.smsPolicy()
@@ -488,7 +489,7 @@ func (x *variantRun) close(ctx context.Context) error {
 }
 
 func (x *variantRun) quiesceBound() time.Duration {
-	return cmp.Or(x.scenario.Quiesce, time.Minute)
+	return cmp.Or(x.scenario.Quiesce, time.Minute) + x.scenario.relayWait
 }
 
 func (x *variantRun) noteError(err error) {

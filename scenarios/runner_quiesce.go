@@ -68,7 +68,7 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 		}
 		r.still = time.Duration(now - moved)
 		over := time.Duration(now-start) >= bound ||
-			x.runner.EndStalled && r.still >= x.stallAfter()+x.scenario.System.SweepGrace
+			x.runner.EndStalled && r.still >= x.stallAfter()+x.scenario.System.SweepGrace+x.scenario.relayWait
 		switch {
 		case empty >= idlePolls+r.polls:
 			r.state = idle

@@ -88,6 +88,8 @@ type Scenario struct {
 	OnDemand bool
 	// Quiesce bounds the wait for the system to become idle; 0 means 60 s.
 	Quiesce time.Duration
+	// relayWait is added to it if scheduled messages may wait after an outage of Kafka. They show no sign of life meanwhile.
+	relayWait time.Duration
 	// Expect is how long a variant takes on two cores, for the time left.
 	Expect time.Duration
 	// Cost is how many cores a variant keeps busy under its load; 0: what its customers' rate suggests.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/verify"
 )
 
 // notifications is how many a schedule gets.
@@ -125,6 +126,10 @@ func (s Schedule) withOwnMessages(scenario *Scenario) {
 	system.OwnTemplates = s.needsOwnTemplates()
 	if !system.OwnTemplates {
 		return
+	}
+	if slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return verify.MayHideKafka(scheduledKind(f.Name).Harm) }) {
+		scenario.relayWait = verify.RelayWait
+		scenario.Expect += verify.RelayWait
 	}
 	if (s.has(faultBacklog) || s.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
 		system.SweepGrace = time.Minute // the sweeper cannot know how long a backlog or the pause after a 503 lasts

@@ -123,6 +123,8 @@ const (
 	ParamAwaitsBacklog = "awaits_backlog"
 	// ParamAwaitsEvents is set if a scheduled message may wait for the events that were in Kafka when it fell due.
 	ParamAwaitsEvents = "awaits_events"
+	// ParamAwaitsKafka is set if a scheduled message waits while Kafka gives no offsets, and afterwards for the relay.
+	ParamAwaitsKafka = "awaits_kafka"
 	// ParamSweepGrace is how long a row must have been due before the sweeper recovers it, as time.ParseDuration
 	// reads it. Runs of earlier releases lack it: any fault of a sender, the database or the broker excuses their recoveries.
 	ParamSweepGrace = "sweep_grace"

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -13,7 +12,7 @@ const cancelLead = 5 * time.Second
 
 var cancelBeatsSchedule = rule{
 	name:      "cancel-beats-schedule",
-	statement: "A scheduled message that is not urgent is never claimed if its cancellation was in Kafka 5 s before the message fell due, whatever holds that event up. Only a Kafka that was dead or silent while the message waited excuses a claim.",
+	statement: "A scheduled message that is not urgent is never claimed if its cancellation was in Kafka 5 s before the message fell due, whatever holds that event up. The 5 s count from the customer's answer if only a dead or silent Kafka kept the event in the outbox, in an outage of 7 s or more, and no bookingd or notifyd was stopped, started or paused meanwhile.",
 	needs:     needsWAL,
 	rare:      true,
 	namedOnly: true,
@@ -23,14 +22,14 @@ var cancelBeatsSchedule = rule{
 				return
 			}
 			due := e.Monotonic(m.SendAfter)
-			inKafka := e.path().cancelInKafka(m)
-			if inKafka > due-int64(cancelLead) {
+			cancelled, how := e.cancelCountsFrom(m)
+			if cancelled > due-int64(cancelLead) {
 				return
 			}
 			r.looked(1)
-			if claim := m.firstClaim(); claim != nil && !e.withoutOffsets(due, claim.At) {
-				r.breach(m.Key, "claimed %s after it fell due (commit %d), although its cancellation was in Kafka %s before it fell due",
-					time.Duration(claim.At-due).Round(time.Millisecond), claim.Order, time.Duration(due-inKafka).Round(time.Millisecond))
+			if claim := m.firstClaim(); claim != nil && !e.releasedWithoutOffsets(due, claim.At) {
+				r.breach(m.Key, "claimed %s after it fell due (commit %d), although its cancellation %s %s before it fell due",
+					time.Duration(claim.At-due).Round(time.Millisecond), claim.Order, how, time.Duration(due-cancelled).Round(time.Millisecond))
 			}
 		})
 	},
@@ -45,19 +44,32 @@ func (e *Evidence) awaitsEvents(m *Mail) bool {
 	return m.Confirmed() && m.request().Return < e.Monotonic(m.SendAfter)
 }
 
-// withoutOffsets reports a fault after which Kafka may have answered no request in [from, to]. A broker that only
-// rejects records, or resets connections, still gives the offsets.
-func (e *Evidence) withoutOffsets(from, to int64) bool {
-	silencing := []evidence.Effect{evidence.Killed, evidence.Stopped, evidence.Paused, evidence.Stalled, evidence.Mixed}
-	return e.faultOf(serverTopic, func(f *evidence.Fault) bool {
-		return slices.Contains(silencing, f.Effect) && overlaps(from-int64(serverRecovery[serverTopic]), to)(f)
-	}) != nil
+// cancelCountsFrom returns since when the message's cancellation must win, or math.MaxInt64, and what happened then.
+func (e *Evidence) cancelCountsFrom(m *Mail) (at int64, how string) {
+	inKafka := e.path().cancelInKafka(m)
+	until := e.End
+	if claim := m.firstClaim(); claim != nil {
+		until = claim.At
+	}
+	cancel := m.cancelAcknowledged()
+	metOutbox := cancel != nil && cancel.Terms.Way == "" && cancel.Return < inKafka
+	if metOutbox && e.awaitsKafka() && e.heldByOutageAlone(cancel.Return, inKafka, until) {
+		return cancel.Return, "was acknowledged in an outage of Kafka"
+	}
+	return inKafka, "was in Kafka"
 }
 
-// releaseDelay is how long after its send_after the message may wait for a backlog of events.
+// releaseDelay is how long after its send_after the message may wait for Kafka, and then for a backlog of events.
 func (e *Evidence) releaseDelay(m *Mail) time.Duration {
 	if e.Meta.Params[evidence.ParamAwaitsEvents] == "" || m.terms.Urgent || m.Campaign != "" {
 		return 0
 	}
-	return timeToStore(len(e.path().backlog.at(e.Monotonic(m.SendAfter))))
+	due := e.Monotonic(m.SendAfter)
+	reading := due
+	for _, held := range e.heldForKafka() {
+		if held.from <= due && due < held.to {
+			reading = held.to
+		}
+	}
+	return time.Duration(reading-due) + timeToStore(len(e.path().backlog.at(reading)))
 }

@@ -174,7 +174,7 @@ func (m *mail) reminder(urgent bool) *mail {
 	return m.w.asked("reminder", evidence.Terms{Urgent: urgent, Reminds: m.key, SendAfter: m.w.wall().Add(time.Minute)})
 }
 
-func TestOnlyASilentKafkaLetsAReminderPassItsCancellation(t *testing.T) {
+func TestNoReminderMayPassItsCancellationInKafka(t *testing.T) {
 	t.Parallel()
 	const outage = 2 * time.Minute
 	breaking := func(effect evidence.Effect, server evidence.Server) func(*world) {
@@ -185,20 +185,26 @@ func TestOnlyASilentKafkaLetsAReminderPassItsCancellation(t *testing.T) {
 		inKafkaAfter    time.Duration
 		obstacle        func(w *world)
 		urgent, excused bool
+		saved           bool // by a release that excused a silent Kafka
 	}{
 		{name: "a queue is stopped", obstacle: breaking(evidence.Stalled, evidence.RabbitMQ)},
 		{name: "a row is locked", obstacle: breaking(evidence.Rejects, evidence.Postgres)},
 		{name: "a rebalance", obstacle: breaking(evidence.Changed, evidence.Kafka)},
 		{name: "an instance is dead", obstacle: func(w *world) { w.restarts("killed", outage, "notifyd-2") }},
-		{name: "Kafka was silent long before", obstacle: func(w *world) { w.breaks(evidence.Stalled, evidence.Kafka, time.Second); w.pass(outage) }},
+		{name: "Kafka was silent long before in a saved run", saved: true, obstacle: func(w *world) { w.breaks(evidence.Stalled, evidence.Kafka, time.Second); w.pass(outage) }},
 		{name: "it was in Kafka 6 s before", inKafkaAfter: 54 * time.Second, obstacle: breaking(evidence.Stalled, evidence.RabbitMQ)},
 		{name: "it was in Kafka 4 s before", inKafkaAfter: 56 * time.Second, obstacle: breaking(evidence.Stalled, evidence.RabbitMQ), excused: true},
-		{name: "Kafka is silent", obstacle: breaking(evidence.Stalled, evidence.Kafka), excused: true},
+		{name: "Kafka is silent", obstacle: breaking(evidence.Stalled, evidence.Kafka)},
+		{name: "Kafka is dead", obstacle: breaking(evidence.Killed, evidence.Kafka)},
+		{name: "Kafka is silent in a saved run", saved: true, obstacle: breaking(evidence.Stalled, evidence.Kafka), excused: true},
 		{name: "it is urgent", urgent: true, obstacle: breaking(evidence.Stalled, evidence.RabbitMQ), excused: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			w := twoOfEach()
+			if !c.saved {
+				w.meta.Params[evidence.ParamAwaitsKafka] = "true"
+			}
 			ticket := w.mail("b1").delivered()
 			reminder := ticket.reminder(c.urgent)
 			ticket.op("cancel", evidence.OpOK)

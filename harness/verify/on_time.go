@@ -26,7 +26,7 @@ const (
 
 var onTime = rule{
 	name:      "on-time",
-	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on, and after the backlog of events that a scheduled one waits for. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. A restart counts as a fault until the process logs that it is ready, for at most 20 s.",
+	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on, and after what a scheduled one waits for: the backlog of events, and the relay after an outage of Kafka or a pause. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. A restart counts as a fault until the process logs that it is ready, for at most 20 s.",
 	needs:     needsWAL,
 	check: func(e *Evidence, r *report) {
 		var tickets, others, stragglers []wait

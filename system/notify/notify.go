@@ -134,7 +134,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL
 			AND to_regclass('provider_deliveries') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('kafka_positions') AND attname = 'topic_id')
-			AND to_regclass('purged_campaigns') IS NOT NULL
+			AND to_regclass('purged_campaigns') IS NOT NULL AND to_regclass('kafka_outage') IS NOT NULL
 			AND to_regclass('suppressions_rejected') IS NOT NULL AND to_regclass('log_reader') IS NOT NULL AND to_regclass('readiness_failures') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'unrenderable_since')`).Scan(&ok)
 		if err == nil && !ok {

@@ -58,5 +58,5 @@ func (s *service) newGate() *backlog.Gate {
 			s.wakes.wake(t)
 		}
 	}
-	return backlog.NewGate(s.group("schedule"), newestDue, wakeAll, s.retry)
+	return backlog.NewGate(s.group("schedule"), backlog.PostgresNote{DB: s.pool}, newestDue, wakeAll, s.retry)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -99,4 +100,32 @@ func TestNoCancelledReminderLeavesBehindAStoppedTicketQueue(t *testing.T) {
 	p.awaitEmpty(0)
 	require.Equal(t, want, p.copiesByRecipient())
 	require.Equal(t, bookings, p.count(`SELECT count(*) FROM notifications WHERE type = 'TRANSACTIONAL' AND booking_id LIKE 'cancelled%' AND status = 'CANCELLED'`))
+}
+
+func TestWithoutKafkaOnlyScheduledEmailsWaitAndTheWaitIsReported(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t, smtp.Options{})
+	p.withTemplate("reset")
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close()
+	n := p.launch("", map[string]string{"NOTIFYD_KAFKA_BROKERS": silent.Addr().String()})
+	n.await("scheduled emails wait for offsets from Kafka")
+	n.remindTomorrow("reminder")
+	n.answers("POST", "", resetRequest("urgent", "urgent", true, "send_after", time.Now().Add(time.Hour)), http.StatusCreated, "urgent")
+	p.makeRemindersDue()
+	p.exec(`UPDATE notifications SET created_at = now() - interval '1 hour', send_after = now() - interval '6 min',
+		next_attempt_at = now() - interval '6 min' WHERE dedupe_key = 'request:reminder'`)
+	n.answers("POST", "", resetRequest("at-once"), http.StatusCreated, "at-once")
+
+	p.awaitState("request:urgent", "SENT")
+	p.awaitState("request:at-once", "SENT")
+	testwait.Until(t, func() bool {
+		return p.count(`SELECT count(*) FROM alerts WHERE kind = 'lane-late' AND subject = 'transactional'`) > 0
+	}, "the wait is reported")
+	require.Equal(t, 1, p.count(`SELECT count(*) FROM notifications WHERE dedupe_key = 'request:reminder' AND published_at IS NULL`))
+
+	require.Equal(t, 1, p.count(`SELECT count(*) FROM kafka_outage`))
+	n.kill()
+	p.launch("", nil).await("scheduled emails wait for the events that an outage of Kafka may have left in an outbox")
 }

@@ -1,8 +1,8 @@
 // Package backlog waits until a consumer group has read the events that are in Kafka, so that no email overtakes a
 // cancellation among them. A [Gate] does so for each scheduled email, and [Group.Await] for all emails after an outage.
 //
-// It follows the commits of the whole group, because any process may send the email of any partition. Each wait ends
-// while Kafka gives no offsets, because emails must flow without Kafka too.
+// It follows the commits of the whole group, because any process may send the email of any partition. The wait of
+// [Group.Await] ends while Kafka gives no offsets, because emails that are not scheduled must flow without Kafka too.
 //
 // It must not join the group or commit for it.
 package backlog

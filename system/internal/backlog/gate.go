@@ -3,6 +3,7 @@ package backlog
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,12 +33,15 @@ type stableOffsets interface {
 // It asks Postgres for the send_after of the newest email that is due, and then Kafka for the ends of the partitions.
 // When the group has reached those ends, that time becomes [Gate.DueBy]. Meanwhile it takes further readings for the
 // emails that fall due later. For example, if the group is always 20 s behind, the emails of 12:00:00 leave at 12:00:20,
-// and those of 12:00:05 at 12:00:25. It compares only times of Postgres, and asks Kafka nothing while no email is due.
+// and those of 12:00:05 at 12:00:25. It compares only times of Postgres.
 //
-// The wait has no limit while Kafka gives offsets. Each time that Kafka has given none within the limits of
-// [Group.Await], all emails that are due by then are released. Those that are not queued when Kafka is back wait again.
+// The wait has no limit, and nothing is released without offsets. After an outage of Kafka, a cancellation may still be
+// in an outbox, so a reading counts only once the relay has had its time: see [outages].
 type Gate struct {
 	kafka     stableOffsets
+	watched   *keptClient // for outages alone
+	outages   *outages
+	note      OutageNote
 	newestDue func(context.Context) (time.Time, error)
 	wake      func()
 	retry     retry.Retrier
@@ -46,8 +50,7 @@ type Gate struct {
 	dueBy atomic.Pointer[time.Time]
 
 	// Only Run uses the rest.
-	// reached is the time of the newest reading that the group has reached. dueBy is later only while Kafka gives no offsets.
-	reached time.Time
+	isNoted bool // what this process last knew of note
 	pending readings
 	stall   stall
 	// aborted holds for a partition the offsets, from the group's next one on, that have nothing to read.
@@ -66,21 +69,32 @@ type stall struct {
 
 // NewGate returns a gate that has released nothing. newestDue returns the latest send_after of the scheduled emails that
 // are due and not queued, or zero. wake is called when further emails are released, and must not block.
-func NewGate(group Group, newestDue func(context.Context) (time.Time, error), wake func(), retrier retry.Retrier) *Gate {
-	return &Gate{kafka: &keptClient{group: group}, newestDue: newestDue, wake: wake, retry: retrier, log: group.Log}
+func NewGate(group Group, note OutageNote, newestDue func(context.Context) (time.Time, error), wake func(), retrier retry.Retrier) *Gate {
+	return &Gate{
+		kafka: &keptClient{group: group}, watched: &keptClient{group: group}, outages: &outages{log: group.Log, lastReading: time.Now()},
+		note: note, newestDue: newestDue, wake: wake, retry: retrier, log: group.Log,
+	}
 }
 
 // DueBy returns the time up to which scheduled emails are released, by the clock of Postgres. Zero releases none.
 func (g *Gate) DueBy() time.Time {
-	if dueBy := g.dueBy.Load(); dueBy != nil {
-		return *dueBy
+	dueBy := g.dueBy.Load()
+	if dueBy == nil || !g.outages.areOver() { // Run may be waiting for a server
+		return time.Time{}
 	}
-	return time.Time{}
+	return *dueBy
 }
 
 // Run moves [Gate.DueBy] until ctx ends.
 func (g *Gate) Run(ctx context.Context) {
 	defer g.kafka.disconnect()
+	defer g.watched.disconnect()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { g.outages.watch(ctx, g.watched.askLeaders) })
+	if g.readNote(ctx) != nil {
+		return
+	}
 	for retry.Sleep(ctx, g.interval()) == nil {
 		if err := retry.Safely(func() error { return g.step(ctx) }); err != nil && ctx.Err() == nil {
 			g.log.Error("scheduled emails not released", "error", err)
@@ -95,31 +109,65 @@ func (g *Gate) interval() time.Duration {
 	return idleInterval
 }
 
+// readNote fails only when ctx ends.
+func (g *Gate) readNote(ctx context.Context) error {
+	err := g.retry.Do(ctx, "find scheduled emails", nil, func(ctx context.Context) (err error) {
+		g.isNoted, err = g.note.Exists(ctx)
+		return err
+	})
+	if g.isNoted {
+		g.outages.assumeOne()
+	}
+	return err
+}
+
+func (g *Gate) setNote(ctx context.Context, exists bool) error {
+	if exists == g.isNoted {
+		return nil
+	}
+	err := g.retry.Do(ctx, "find scheduled emails", nil, func(ctx context.Context) error { return g.note.Set(ctx, exists) })
+	if err == nil {
+		g.isNoted = exists
+	}
+	return err
+}
+
 func (g *Gate) step(ctx context.Context) error {
+	if !g.outages.areOver() {
+		g.holdAll()
+		return g.setNote(ctx, true)
+	}
+	if err := g.setNote(ctx, false); err != nil {
+		return err
+	}
 	newest, err := g.findNewestDue(ctx)
 	if err != nil {
 		return err
 	}
 	if newest.IsZero() { // so no release outlives its emails, even if the clock of Postgres is set back
-		g.reached = time.Time{}
-	}
-	if !newest.After(g.reached) {
-		g.forget()
-		g.setDueBy(g.reached)
+		g.holdAll()
 		return nil
 	}
-	began := time.Now()
+	if !newest.After(g.DueBy()) {
+		g.forget()
+		return nil
+	}
+	return g.takeReading(ctx, newest)
+}
+
+func (g *Gate) takeReading(ctx context.Context, newest time.Time) error {
 	partitions, err := g.kafka.read(ctx)
-	if err != nil {
-		return g.releaseAll(ctx, time.Since(began), err)
+	if err != nil || !g.outages.areOver() { // the request may have outlasted an outage
+		g.holdAll()
+		return err
 	}
 	g.applyAborted(partitions)
 	g.pending.add(newest, partitions)
 	if reached := g.pending.takeReached(partitions); !reached.IsZero() {
 		g.stall = stall{}
-		g.reached = reached
+		g.dueBy.Store(&reached)
+		g.wake()
 	}
-	g.setDueBy(g.reached)
 	if len(g.pending) > 0 {
 		g.watchStall(ctx, g.pending[0].unread(partitions))
 	}
@@ -140,33 +188,10 @@ func (g *Gate) forget() {
 	g.aborted = nil
 }
 
-func (g *Gate) setDueBy(dueBy time.Time) {
-	releasesMore := dueBy.After(g.DueBy())
-	g.dueBy.Store(&dueBy)
-	if releasesMore {
-		g.wake()
-	}
-}
-
-// releaseAll includes the emails that have fallen due during the wait, so that none waits for two timeouts.
-func (g *Gate) releaseAll(ctx context.Context, waited time.Duration, cause error) error {
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	limited, cancel := context.WithTimeout(ctx, responseTimeout) // after an outage of Postgres, Kafka must be asked again
-	defer cancel()
-	newest, err := g.findNewestDue(limited)
-	if err != nil {
-		return err
-	}
-	g.stall = stall{}
-	if !newest.After(g.reached) {
-		return nil
-	}
-	g.log.Warn("scheduled emails released without offsets from Kafka, so they may overtake their cancellations",
-		"due_by", newest.UTC(), "waited", waited.Round(time.Millisecond).String(), "error", cause)
-	g.setDueBy(newest)
-	return nil
+// holdAll lets every email that is not queued yet wait for a new reading.
+func (g *Gate) holdAll() {
+	g.forget()
+	g.dueBy.Store(nil)
 }
 
 // watchStall takes the partitions that hold up the oldest reading.

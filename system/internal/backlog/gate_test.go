@@ -34,14 +34,69 @@ type shop struct {
 	broker  *kfake.Cluster
 	client  *kgo.Client
 	options []kgo.Opt
-	gate    *Gate
-	down    atomic.Bool // the gate gets no connection
+	network *kfake.VirtualNetwork
+	running context.Context // ends all instances
+	note    note
+	// instance is the first one.
+	*instance
+	// postgresIsDown lets the search for due emails fail.
+	postgresIsDown atomic.Bool
 	// queueIsSlow leaves released emails waiting, as if many others were ahead of them.
 	queueIsSlow atomic.Bool
 
 	mu      sync.Mutex
 	waiting []time.Time
 	waits   []time.Duration // of the released emails
+}
+
+type note struct{ atomic.Bool }
+
+func (n *note) Exists(context.Context) (bool, error) { return n.Load(), nil }
+
+func (n *note) Set(_ context.Context, exists bool) error {
+	n.Store(exists)
+	return nil
+}
+
+// instance is one process with a gate.
+type instance struct {
+	gate *Gate
+	stop context.CancelFunc
+	down atomic.Bool // it has no route to Kafka
+}
+
+// route is a connection that fails while its instance is down.
+type route struct {
+	net.Conn
+	down *atomic.Bool
+}
+
+var errNoRoute = errors.New("no route to host")
+
+func (r route) Write(p []byte) (int, error) {
+	if r.down.Load() {
+		return 0, errNoRoute
+	}
+	return r.Conn.Write(p)
+}
+
+func (s *shop) start(down bool) *instance {
+	in := &instance{}
+	in.down.Store(down)
+	dial := kgo.Dialer(func(ctx context.Context, protocol, addr string) (net.Conn, error) {
+		if in.down.Load() {
+			return nil, errNoRoute
+		}
+		conn, err := s.network.DialContext(ctx, protocol, addr)
+		return route{conn, &in.down}, err
+	})
+	log := slog.New(slog.DiscardHandler)
+	group := Group{Brokers: s.broker.ListenAddrs(), KafkaOpts: []kgo.Opt{dial}, Name: "g", Topic: "events", Log: log}
+	in.gate = NewGate(group, &s.note, s.newestDue, func() { s.release(in.gate) }, retry.Retrier{Backoff: retry.Default(), Log: log})
+	var ctx context.Context
+	ctx, in.stop = context.WithCancel(s.running)
+	go in.gate.Run(ctx)
+	return in
 }
 
 func inShop(t *testing.T, test func(*shop)) {
@@ -52,24 +107,16 @@ func inShop(t *testing.T, test func(*shop)) {
 		require.NoError(t, err)
 		defer time.Sleep(time.Minute) // for the clients to close
 		defer broker.Close()
-		s := &shop{t: t, broker: broker, options: []kgo.Opt{
+		s := &shop{t: t, broker: broker, network: network, options: []kgo.Opt{
 			kgo.SeedBrokers(broker.ListenAddrs()...), kgo.Dialer(network.DialContext), kgo.DefaultProduceTopic("events"),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		}}
 		s.client = s.newClient()
 		defer s.client.Close()
-		dial := kgo.Dialer(func(ctx context.Context, protocol, addr string) (net.Conn, error) {
-			if s.down.Load() {
-				return nil, errors.New("connection refused")
-			}
-			return network.DialContext(ctx, protocol, addr)
-		})
-		log := slog.New(slog.DiscardHandler)
-		group := Group{Brokers: broker.ListenAddrs(), KafkaOpts: []kgo.Opt{dial}, Name: "g", Topic: "events", Log: log}
-		s.gate = NewGate(group, s.newestDue, s.release, retry.Retrier{Backoff: retry.Default(), Log: log})
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go s.gate.Run(ctx)
+		s.running = ctx
+		s.instance = s.start(false)
 		test(s)
 	})
 }
@@ -87,6 +134,9 @@ func (s *shop) fallDue() {
 }
 
 func (s *shop) newestDue(context.Context) (time.Time, error) {
+	if s.postgresIsDown.Load() {
+		return time.Time{}, errNoRoute
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.waiting) == 0 {
@@ -95,13 +145,13 @@ func (s *shop) newestDue(context.Context) (time.Time, error) {
 	return s.waiting[len(s.waiting)-1], nil
 }
 
-func (s *shop) release() {
+func (s *shop) release(gate *Gate) {
 	if s.queueIsSlow.Load() {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.waiting) > 0 && !s.waiting[0].After(s.gate.DueBy()) {
+	for len(s.waiting) > 0 && !s.waiting[0].After(gate.DueBy()) {
 		s.waits = append(s.waits, time.Since(s.waiting[0])+postgresIsAhead)
 		s.waiting = s.waiting[1:]
 	}
@@ -171,17 +221,11 @@ func TestASteadyLagDelaysEachEmailByThatLag(t *testing.T) {
 	})
 }
 
-func TestKafkaIsAskedNothingWhileNoEmailIsDue(t *testing.T) {
+func TestNoReleaseOutlivesItsEmails(t *testing.T) {
 	inShop(t, func(s *shop) {
 		s.fallDue()
 		require.Len(s.t, s.releasedAfter(soon), 1)
-		var requests atomic.Int64
-		s.broker.ControlKey(int16(kmsg.ListOffsets), func(kmsg.Request) (kmsg.Response, error, bool) {
-			requests.Add(1)
-			return nil, nil, false
-		})
-		time.Sleep(time.Minute)
-		require.Zero(s.t, requests.Load())
+		time.Sleep(soon)
 		require.Zero(s.t, s.gate.DueBy(), "an email that is set back to before the last release must wait too")
 	})
 }
@@ -241,72 +285,6 @@ func TestEventsThatKafkaNoLongerHasHoldNothingUp(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestWithoutOffsetsEachEmailWaitsForOneTimeoutAtMost(t *testing.T) {
-	const emails = 40
-	for name, c := range map[string]struct {
-		fault   func(*shop)
-		timeout time.Duration
-	}{
-		"no broker answers": {func(*shop) {}, responseTimeout},
-		"a broker answers without offsets": {func(s *shop) {
-			s.broker.ControlKey(int16(kmsg.ListOffsets), func(kmsg.Request) (kmsg.Response, error, bool) {
-				s.broker.KeepControl()
-				return nil, errors.New("no leader"), true
-			})
-			s.down.Store(false)
-		}, progressTimeout},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inShop(t, func(s *shop) {
-				s.produce(s.client, 0)
-				s.down.Store(true)
-				c.fault(s)
-				for range emails {
-					s.fallDue()
-					time.Sleep(time.Second)
-				}
-				waits := s.releasedAfter(c.timeout + soon)
-				require.Len(s.t, waits, emails)
-				require.GreaterOrEqual(s.t, waits[0], c.timeout)
-				require.LessOrEqual(s.t, slices.Max(waits), c.timeout+soon)
-			})
-		})
-	}
-}
-
-func TestEmailsWaitAgainOnceKafkaIsBack(t *testing.T) {
-	inShop(t, func(s *shop) {
-		s.produce(s.client, 0)
-		s.down.Store(true)
-		s.fallDue()
-		require.Len(s.t, s.releasedAfter(responseTimeout+soon), 1)
-		s.fallDue()
-		time.Sleep(2 * time.Second)
-		s.down.Store(false)
-		require.Len(s.t, s.releasedAfter(time.Minute), 1)
-	})
-}
-
-func TestEmailsThatAreNotQueuedYetAreHeldAgainOnceKafkaIsBack(t *testing.T) {
-	inShop(t, func(s *shop) {
-		s.queueIsSlow.Store(true)
-		s.produce(s.client, 0)
-		s.down.Store(true)
-		s.fallDue()
-		time.Sleep(responseTimeout + soon)
-		for range 30 {
-			require.NotZero(s.t, s.gate.DueBy(), "they flow without a pause")
-			time.Sleep(time.Second)
-		}
-		s.down.Store(false)
-		time.Sleep(responseTimeout + soon)
-		require.Zero(s.t, s.gate.DueBy())
-		s.commit(0, 1)
-		time.Sleep(soon)
-		require.NotZero(s.t, s.gate.DueBy())
-	})
 }
 
 func TestAConnectionThatFallsSilentReleasesNothing(t *testing.T) {

@@ -19,10 +19,29 @@ type keptClient struct {
 }
 
 func (k *keptClient) read(ctx context.Context) ([]groupoffsets.Partition, error) {
+	return k.ask(ctx, func(source brokerOffsets) offsets { return source })
+}
+
+// askLeaders returns nil if the leader of each partition answers.
+func (k *keptClient) askLeaders(ctx context.Context) error {
+	_, err := k.ask(ctx, func(source brokerOffsets) offsets { return leadersOnly{source} })
+	return err
+}
+
+// leadersOnly needs no more of Kafka than a relay does. It returns no partitions, and leaves out the group's coordinator,
+// which a new cluster takes seconds to set up.
+type leadersOnly struct{ brokerOffsets }
+
+func (l leadersOnly) partitions(ctx context.Context) ([]groupoffsets.Partition, error) {
+	_, err := l.Ends(ctx)
+	return nil, err
+}
+
+func (k *keptClient) ask(ctx context.Context, view func(brokerOffsets) offsets) ([]groupoffsets.Partition, error) {
 	if k.source != nil {
 		limited, cancel := context.WithTimeout(ctx, keptTimeout)
 		defer cancel()
-		if partitions, err := awaitOffsets(limited, k.source); err == nil {
+		if partitions, err := awaitOffsets(limited, view(*k.source)); err == nil {
 			return partitions, nil
 		}
 		k.disconnect()
@@ -33,7 +52,7 @@ func (k *keptClient) read(ctx context.Context) ([]groupoffsets.Partition, error)
 	}
 	source.Stable = true
 	k.source = &source
-	partitions, err := awaitOffsets(ctx, source)
+	partitions, err := awaitOffsets(ctx, view(source))
 	if err != nil {
 		k.disconnect()
 	}

@@ -1,0 +1,83 @@
+package verify
+
+import (
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+// A scheduled message waits while Kafka gives no offsets, and afterwards for the relay. This file finds when it may
+// do so, and when it must.
+
+// RelayWait is how long after an outage of Kafka the manual lets scheduled messages wait for the relay.
+const RelayWait = 70 * time.Second
+
+// noticedOutage is the length from which notifyd must notice an outage: 5 s, and the time to begin and end a fault.
+const noticedOutage = 7 * time.Second
+
+func (e *Evidence) awaitsKafka() bool { return e.Meta.Params[evidence.ParamAwaitsKafka] != "" }
+
+// silencesKafka reports a harm under which Kafka answers no request. A broker that only rejects records, or resets
+// connections, still gives the offsets.
+func silencesKafka(h evidence.Harm) bool {
+	silencing := []evidence.Effect{evidence.Killed, evidence.Stopped, evidence.Paused, evidence.Stalled, evidence.Mixed}
+	return h.Breaks(serverTopic) && slices.Contains(silencing, h.Effect)
+}
+
+// MayHideKafka reports a harm that notifyd may take for an outage of Kafka. A process that was paused cannot
+// know what it has missed.
+func MayHideKafka(h evidence.Harm) bool {
+	refuses := h.Breaks(serverTopic) && h.Effect == evidence.Down
+	return silencesKafka(h) || refuses || h.Effect == evidence.Paused
+}
+
+// heldForKafka returns when scheduled messages may wait for Kafka and the relay. After an outage, a process that
+// starts may wait as well, because no other one may have seen that outage out.
+func (e *Evidence) heldForKafka() spans {
+	if !e.awaitsKafka() {
+		return nil
+	}
+	wait := int64(serverRecovery[serverTopic] + RelayWait)
+	var held []span
+	for i := range e.Faults {
+		if f := &e.Faults[i]; mayHaveActed(f) && MayHideKafka(f.Harm) {
+			held = append(held, span{from: f.Start, to: f.End + wait})
+		}
+	}
+	outages := union(held)
+	for _, p := range e.Processes {
+		isAfterOutage := len(outages) > 0 && p.At >= outages[0].from
+		if isAfterOutage && p.Event == "started" && slices.Contains(e.senders, p.Name) {
+			held = append(held, span{from: p.At, to: p.At + wait})
+		}
+	}
+	return union(held)
+}
+
+// heldByOutageAlone reports that a cancellation with this answer met a dead or silent Kafka, that nothing else kept it
+// from Kafka, and that no process was stopped, started or paused from the outage to the claim.
+func (e *Evidence) heldByOutageAlone(answered, inKafka, claimed int64) bool {
+	outage := e.installed(func(f *evidence.Fault) bool {
+		isForAll := silencesKafka(f.Harm) && len(f.Processes) == 0
+		isNoticed := f.End-f.Start >= int64(noticedOutage)
+		return isForAll && isNoticed && f.Start <= answered && answered <= f.End+int64(serverRecovery[serverTopic])
+	})
+	if outage == nil {
+		return false
+	}
+	for _, server := range []evidence.Server{serverDatabase, serverTopic} {
+		inOutbox := overlaps(answered-int64(serverRecovery[server]), min(inKafka, claimed))
+		if e.faultOf(server, func(f *evidence.Fault) bool { return f != outage && inOutbox(f) }) != nil {
+			return false
+		}
+	}
+	return e.allRan(outage.Start, claimed)
+}
+
+// allRan reports that no process was down, and none was added, in [from, to].
+func (e *Evidence) allRan(from, to int64) bool {
+	wasDown := func(name string) bool { return e.downtime(name, startTime).within(from, to) > 0 }
+	wasStarted := func(p evidence.Process) bool { return p.Event == "started" && p.At >= from && p.At <= to }
+	return !slices.ContainsFunc(e.processNames, wasDown) && !slices.ContainsFunc(e.Processes, wasStarted)
+}
