@@ -63,7 +63,7 @@ func scenarioChecks() []check {
 		{"absorbed", "An event that arrives again is found by its key and changes nothing.", checkOffsetReset},
 		{"faults-under-load", "Customers confirm bookings while each fault is in place.", checkUnderLoad},
 		{"recovers-without-restart", "After each fault the system delivers again, and nobody has restarted its processes.", checkRecovery},
-		{"readiness-follows-outage", "A process reports that it is not ready while it cannot do its work, and that it is ready when it can.", checkReadiness},
+		{"readiness-follows-outage", "A process names a failing check in /readyz while it cannot do its work, and none when it can.", checkReadiness},
 		{"outlives-leader", "The tickets' queue works without the node that led it: emails that are confirmed during the outage are delivered during the outage.", checkOutlivesLeader},
 		{"shutdown-finishes-attempts", "An email that is being sent when its process is asked to stop is finished, and not tried again.", countingAttempts(checkShutdown)},
 		{"outage-backlog", fmt.Sprintf("When the broker is available again, at least %d tickets and as many marketing emails wait, and the mail API returns 429 to tickets.", minBacklog), checkPiledUp},

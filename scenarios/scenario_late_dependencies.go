@@ -22,7 +22,7 @@ func lateDependencies() Scenario {
 		}
 		return env.sequence(faults.StartedBefore(env.Stack, all, env.Unready, func(process string) []string {
 			if strings.HasPrefix(process, mailService) {
-				return []string{"database", "RabbitMQ", "Kafka", "consumers"}
+				return []string{"database", "RabbitMQ", "Kafka"}
 			}
 			return []string{"database"} // the outbox waits for the rest
 		}))

@@ -26,7 +26,7 @@ groups:
         expr: max by (subject) (notifyd_not_ready) > 0
         labels: {severity: page}
         annotations:
-          summary: "A readiness check about {{ $labels.subject }} has failed for a minute. The support page names the instance and the cause."
+          summary: "A check about {{ $labels.subject }} has failed for a minute, even if /readyz answers 200. The support page names the instance and the cause."
           runbook: docs/runbooks/README.md#servicenotready
       - alert: TicketEmailsStuck
         expr: max(notifyd_oldest_due_seconds{lane="ticket"}) > 300
@@ -265,7 +265,7 @@ groups:
         expr: max(notifyd_bridge_batch_seconds) > 60 or max(booking_mail_events_batch_seconds) > 60
         labels: {severity: page}
         annotations:
-          summary: "A service has been processing the same Kafka events for {{ $value }} s. Its log and its /readyz name the cause."
+          summary: "A service has been processing the same Kafka events for {{ $value }} s. Its log and the body of its /readyz name the cause."
           runbook: docs/runbooks/README.md#consumerstuck
       - alert: MessagePutAside
         expr: |-

@@ -116,20 +116,19 @@ func (r *readiness) ask(ctx context.Context, addr string) (string, error) {
 		return "", fmt.Errorf("readiness: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }() // only read
-	if resp.StatusCode == http.StatusOK {
-		return "", nil
-	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxLine))
 	if err != nil {
 		return "", fmt.Errorf("readiness: %w", err)
 	}
-	return reasons(body), nil
+	return reasons(resp.StatusCode, body), nil
 }
 
-// reasons are the members of an answer that are not "ok".
-func reasons(body []byte) string {
+// reasons are the members of an answer that are not "ok". A 200 can have them too: it says only that the process takes
+// requests.
+func reasons(status int, body []byte) string {
 	var members map[string]string
-	if json.Unmarshal(body, &members) != nil {
+	err := json.Unmarshal(body, &members) // monolithd's answers have no such members
+	if err != nil && status != http.StatusOK {
 		return "not ready: " + strings.TrimSpace(string(body))
 	}
 	var why []string
@@ -138,7 +137,7 @@ func reasons(body []byte) string {
 			why = append(why, name+": "+members[name])
 		}
 	}
-	if len(why) == 0 {
+	if len(why) == 0 && status != http.StatusOK {
 		return "not ready"
 	}
 	return strings.Join(why, "; ")

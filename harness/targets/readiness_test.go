@@ -8,11 +8,21 @@ import (
 
 func TestReadinessNamesTheServers(t *testing.T) {
 	t.Parallel()
-	why := reasons([]byte(`{"database":"no route","lane ticket":"ok","publisher":"not connected"}`))
-	require.Equal(t, "database: no route; publisher: not connected", why)
-	require.Equal(t, "reason: the database does not answer", reasons([]byte(`{"status":"not ready","reason":"the database does not answer"}`)))
-	require.Equal(t, "not ready: <html>", reasons([]byte("<html>\n")))
-	require.Equal(t, "not ready", reasons([]byte(`{}`)))
+	for _, c := range []struct {
+		status    int
+		body, why string
+	}{
+		{503, `{"database":"no route","lane ticket":"ok","publisher":"not connected"}`, "database: no route; publisher: not connected"},
+		{503, `{"status":"not ready","reason":"the database does not answer"}`, "reason: the database does not answer"},
+		{503, "<html>\n", "not ready: <html>"},
+		{503, `{}`, "not ready"},
+		{200, `{"database":"ok","publisher":"not connected"}`, "publisher: not connected"},
+		{200, `{"database":"ok","publisher":"ok"}`, ""},
+		{200, `{"status":"ok"}`, ""},
+		{200, `"ok"`, ""},
+	} {
+		require.Equal(t, c.why, reasons(c.status, []byte(c.body)), c.body)
+	}
 }
 
 func TestOnlyAChangeOfServersIsAChange(t *testing.T) {

@@ -42,6 +42,17 @@ func (p *Publisher) Health() error {
 	return p.queues.broken()
 }
 
+// WaitsForQueue reports whether the publisher has reached the broker, and lacks a session only because of a broken queue.
+func (p *Publisher) WaitsForQueue() bool {
+	last := p.states.latest.Load()
+	return last != nil && isBrokenQueue(last.cause)
+}
+
+func isBrokenQueue(err error) bool {
+	_, is := errors.AsType[brokenQueueError](err)
+	return is
+}
+
 // QueueHealth returns an error if a queue keeps refusing this publisher's messages, or does not confirm them.
 func (p *Publisher) QueueHealth(queue string) error { return p.queues.health(queue) }
 
@@ -50,7 +61,11 @@ func (c *Consumer) Health() error {
 	if c.Connected() {
 		return nil
 	}
-	return c.states.latest.Load().explain(fmt.Errorf("consumers are gone from queue %s", c.cfg.Queue))
+	last := c.states.latest.Load()
+	if last != nil && isBrokenQueue(last.cause) {
+		return last.cause // it may be another queue than the consumer's own
+	}
+	return last.explain(fmt.Errorf("consumers are gone from queue %s", c.cfg.Queue))
 }
 
 // change is a change of [State].

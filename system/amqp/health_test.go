@@ -65,6 +65,28 @@ func TestHealthNamesAQueueThatConfirmsNothing(t *testing.T) {
 	})
 }
 
+func TestHealthBlamesNoQueueWhoseMessagesWaitBehindThoseOfAnother(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, s := connectedPublisher()
+		awaitNoConfirm(t, s)
+		loseOffer := func(meanwhile func()) {
+			to := destination{contract.Exchange, contract.RoutingKey(contract.Marketing)}
+			offer := inflight{to: to, confirm: new(amqp091.DeferredConfirmation), until: time.Now().Add(s.timeout)}
+			time.Sleep(time.Second)
+			meanwhile()
+			require.ErrorIs(t, s.settle(t.Context(), offer, time.NewTimer(time.Hour)), ErrUnconfirmed)
+		}
+		for range 3 {
+			loseOffer(func() {})
+			require.Error(t, p.QueueHealth(contract.QueueTicket))
+			require.NoError(t, p.QueueHealth(contract.QueueMarketing))
+		}
+		loseOffer(func() { s.noteConfirm(inflight{until: time.Now().Add(s.timeout)}) })
+		require.Error(t, p.QueueHealth(contract.QueueMarketing), "a later message got through")
+	})
+}
+
 func TestOnlyLastingRefusalsAreUnhealthy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -124,4 +146,41 @@ func TestHealthNamesAFullQueue(t *testing.T) {
 	}, "the queue refuses a message")
 	p.queues.unconfirmed(q, time.Minute, time.Hour) // so that the series has lasted
 	require.ErrorContains(t, p.Health(), q)
+}
+
+// refusingQueue fails the declaration of one queue.
+type refusingQueue struct {
+	name string
+	code int
+}
+
+func (refusingQueue) ExchangeDeclare(string, string, bool, bool, bool, bool, amqp091.Table) error {
+	return nil
+}
+func (refusingQueue) QueueBind(string, string, string, bool, amqp091.Table) error { return nil }
+
+func (r refusingQueue) QueueDeclare(name string, _, _, _, _ bool, _ amqp091.Table) (amqp091.Queue, error) {
+	if name == r.name {
+		return amqp091.Queue{}, &amqp091.Error{Code: r.code}
+	}
+	return amqp091.Queue{}, nil
+}
+
+func TestABrokenQueueIsToldFromAMissingRight(t *testing.T) {
+	t.Parallel()
+	retries := contract.RetryQueue(contract.Marketing, time.Minute)
+	declare := func(code int) error {
+		return Topology{MarketingDelays: []time.Duration{time.Minute}}.Declare(t.Context(), refusingQueue{name: retries, code: code})
+	}
+	p := NewPublisher(Config{})
+	require.False(t, p.WaitsForQueue())
+	p.states.set(StateWaiting, declare(amqp091.AccessRefused))
+	require.False(t, p.WaitsForQueue())
+	p.states.set(StateWaiting, declare(amqp091.InternalError))
+	require.True(t, p.WaitsForQueue())
+
+	c := NewConsumer(ConsumerConfig{Queue: contract.QueueMarketing, Consumers: 1})
+	c.states.set(StateWaiting, declare(amqp091.InternalError))
+	require.ErrorContains(t, c.Health(), retries)
+	require.NotContains(t, c.Health().Error(), contract.QueueMarketing)
 }

@@ -41,6 +41,8 @@ type pubSession struct {
 	returned  map[string]string         // correlation id → the broker's reason
 	failing   map[destination]time.Time // since when it has taken no message
 	abandoned []inflight                // in the window, but nobody waits for them any more
+	// confirmedUntil is the until of the newest message that was confirmed in time.
+	confirmedUntil time.Time
 }
 
 // inflight is a message that is written and not confirmed yet.
@@ -369,6 +371,7 @@ func (s *pubSession) confirmResult(f inflight) error {
 		s.waited(s.timeout - time.Until(f.until))
 		s.conn.answered()
 		s.taken(f.to)
+		s.noteConfirm(f)
 		return nil
 	case s.ch.IsClosed():
 		<-s.dead // follows at once, with the cause
@@ -448,7 +451,8 @@ func (s *pubSession) readReturns() {
 // abandon leaves a message in the window without a waiter.
 func (s *pubSession) abandon(f inflight) {
 	if !s.conn.blocked.Load() { // an alarm is not the fault of a queue
-		s.queues.unconfirmed(f.to.queue(), s.timeout-time.Until(f.until), s.timeout)
+		cause := s.heldUpBy(f)
+		s.queues.unconfirmed(cause.to.queue(), s.timeout-time.Until(cause.until), s.timeout)
 	}
 	s.mu.Lock()
 	s.abandoned = append(s.abandoned, f)
@@ -457,6 +461,35 @@ func (s *pubSession) abandon(f inflight) {
 	if n >= window/2 {
 		s.fail(fmt.Errorf("%d publishes were never confirmed", n))
 	}
+}
+
+func (s *pubSession) noteConfirm(f inflight) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f.until.After(s.confirmedUntil) {
+		s.confirmedUntil = f.until
+	}
+}
+
+// heldUpBy returns the message whose queue is to blame that f has no confirm. The broker stops reading a connection
+// when one queue has too many of its messages open. So unless a later message got through, that is the oldest open one.
+func (s *pubSession) heldUpBy(f inflight) inflight {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.confirmedUntil.After(f.until) {
+		return f
+	}
+	oldest := f
+	for _, other := range s.abandoned {
+		select {
+		case <-other.confirm.Done():
+		default:
+			if other.to.queue() != "" && other.until.Before(oldest.until) {
+				oldest = other
+			}
+		}
+	}
+	return oldest
 }
 
 // reap frees the slots of abandoned messages that have been confirmed late.

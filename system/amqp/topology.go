@@ -155,6 +155,9 @@ func (d *declarations) exchange(name string) {
 }
 
 func (d *declarations) queue(name, exchange, key string, args amqp091.Table) {
+	if d.err != nil {
+		return
+	}
 	args["x-queue-type"] = "quorum"
 	d.do("queue", name, func() error {
 		_, err := d.ch.QueueDeclare(name, true, false, false, false, args)
@@ -163,4 +166,12 @@ func (d *declarations) queue(name, exchange, key string, args amqp091.Table) {
 	d.do("binding of queue", name, func() error {
 		return d.ch.QueueBind(name, key, exchange, false, nil)
 	})
+	if d.err != nil && !hasCode(d.err, amqp091.AccessRefused) {
+		d.err = brokenQueueError{d.err}
+	}
 }
+
+// brokenQueueError says that one queue cannot be declared, although the broker has accepted the login and an exchange.
+type brokenQueueError struct{ error }
+
+func (e brokenQueueError) Unwrap() error { return e.error }

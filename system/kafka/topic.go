@@ -23,11 +23,15 @@ func CheckTopic(ctx context.Context, client *kgo.Client, topic string) error {
 	d, _ := describe(ctx, client, topic)
 	switch {
 	case errors.Is(d.Err, kerr.UnknownTopicOrPartition):
-		return fmt.Errorf("topic %s does not exist in Kafka: create it", topic)
+		return errNoTopic(topic)
 	case errors.Is(d.Err, kerr.TopicAuthorizationFailed):
 		return fmt.Errorf("topic %s: this Kafka user has no right to it", topic)
 	}
 	return nil
+}
+
+func errNoTopic(topic string) error {
+	return fmt.Errorf("topic %s does not exist in Kafka: create it", topic)
 }
 
 func describe(ctx context.Context, client *kgo.Client, topic string) (kadm.TopicDetail, error) {

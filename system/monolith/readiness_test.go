@@ -1,6 +1,7 @@
 package monolith
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -31,6 +33,31 @@ func TestNotReadyWhilePostgresRefusesOrders(t *testing.T) {
 	s.exec(`DROP TRIGGER disk_full ON orders`)
 	s.eventually("it is ready", func() bool { return readiness() == http.StatusOK })
 	require.Zero(t, one[int](s, `SELECT count(*) FROM orders`), "the check leaves nothing behind")
+}
+
+// It is not parallel, because the setting holds for the whole server.
+func TestACommitThatHangsIsAnOutage(t *testing.T) {
+	s := startShop(t, nil)
+	isReady := func() bool {
+		resp, err := http.Get(s.url + "/readyz")
+		require.NoError(t, err)
+		defer func() { _ = resp.Body.Close() }()
+		return resp.StatusCode == http.StatusOK
+	}
+	standby := func(name string) {
+		s.exec(`ALTER SYSTEM SET synchronous_standby_names = '` + name + `'`)
+		s.exec(`SELECT pg_reload_conf()`)
+	}
+	defer standby("")
+	standby("gone")
+	s.eventually("it is not ready, although it has no work", func() bool { return !isReady() })
+	s.eventually("the probe fails that would otherwise blame an email", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		return s.works(ctx) != nil
+	})
+	standby("")
+	s.eventually("it is ready", isReady)
 }
 
 func TestLongAReadOnlyDatabaseReachesTheWebhookAndThePage(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -134,7 +135,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL
 			AND to_regclass('provider_deliveries') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('kafka_positions') AND attname = 'topic_id')
-			AND to_regclass('purged_campaigns') IS NOT NULL AND to_regclass('kafka_outage') IS NOT NULL
+			AND to_regclass('purged_campaigns') IS NOT NULL AND to_regclass('kafka_outage') IS NOT NULL AND to_regclass('alerts_unposted') IS NOT NULL
 			AND to_regclass('suppressions_rejected') IS NOT NULL AND to_regclass('log_reader') IS NOT NULL AND to_regclass('readiness_failures') IS NOT NULL
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'unrenderable_since')`).Scan(&ok)
 		if err == nil && !ok {
@@ -169,6 +170,7 @@ type service struct {
 	publisher          *amqp.Publisher
 	marketingPublisher *amqp.Publisher
 	bridgeConsumer     *kafka.Consumer
+	progress           *kafka.Progress
 	requests           *request.Service
 	wakes              wakes
 	lanes              []*lane
@@ -181,6 +183,8 @@ type service struct {
 	outages            *outage.Watch
 	database           *readiness.Database
 	readiness          *readiness.Watch
+	sending            atomic.Bool // the lanes have been started
+	started            atomic.Bool // see startHealth
 	smsOrigins         []smsOrigin
 	memory             *memory.Limit
 	templates          *mail.Templates
@@ -217,6 +221,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	s.progress = s.newProgress()
 	s.readiness = s.shared().NewReadinessWatch(s.checks())
 	page, closePage, err := s.supportPage(ctx)
 	if err != nil {
@@ -228,7 +233,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 			Addr: cfg.HTTPAddr, Token: cfg.HTTPToken, Auth: cfg.HTTPAuth, SendTokens: cfg.SendTokens, TokenName: config.Prefix + "HTTP_TOKEN", OnPanic: s.shared().Failed, Log: log,
 		},
 		Requests: s.requests, Page: page,
-		Registry: s.metrics.Registry, Checks: adminChecks(s.readiness.Checks), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
+		Registry: s.metrics.Registry, Checks: s.adminChecks(), Operator: s.operator(), Campaigns: s.campaigns(), Log: log, CheckTimeout: 3 * time.Second,
 	})
 	if err != nil {
 		return fmt.Errorf(config.Prefix+"HTTP_ADDR: %w", err)
@@ -244,9 +249,9 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	outer.Go(func() error { return webhooks(outerCtx) })
 	outer.Go(func() error { return s.publisher.Run(outerCtx) })
 	outer.Go(func() error { return s.marketingPublisher.Run(outerCtx) })
-	outer.Go(func() error { return s.alerts.Run(outerCtx) })
+	outer.Go(func() error { s.alerts.Run(outerCtx, s.pool); return nil })
+	outer.Go(func() error { return s.progress.Run(outerCtx) })
 	outer.Go(func() error { s.sampler.run(outerCtx); return nil })
-	outer.Go(func() error { return s.marketingAlerts.Run(outerCtx) })
 
 	inner, stopInner := context.WithCancel(ctx)
 	defer stopInner()
@@ -304,6 +309,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	for _, l := range s.lanes {
 		g.Go(func() error { return l.run(ctx, s.cfg.DrainTimeout) })
 	}
+	s.sending.Store(true)
 	g.Go(func() error { s.runSchedules(ctx); return nil })
 	if s.cfg.Sweeper == "on" {
 		g.Go(func() error { s.rounds(ctx, "sweeper", s.cfg.SweeperInterval, s.sweeper().Round); return nil })

@@ -133,8 +133,8 @@ func state(server *httpserver.Server, w http.ResponseWriter, r *http.Request, er
 	httpserver.JSON(w, http.StatusOK, map[string]string{"status": "ok"})
 }
 
-// readiness is whether bookings can be made: the database answers and has its
-// tables. The broker does not matter for that: the outbox waits.
+// readiness is whether bookings can be made: the database has its tables and
+// commits. The broker does not matter for that: the outbox waits.
 func readiness(pool *pgxpool.Pool) func(context.Context) error {
 	return func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
@@ -148,7 +148,7 @@ func readiness(pool *pgxpool.Pool) func(context.Context) error {
 		case bookings == nil || events == nil || mails == nil:
 			return errors.New("the database has no tables yet: run bookingd migrate")
 		}
-		return nil
+		return pgsession.ProbeCommit(ctx, pool, "bookings")
 	}
 }
 

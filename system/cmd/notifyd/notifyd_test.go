@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -140,9 +141,12 @@ func TestDependenciesBecomeUnavailable(t *testing.T) {
 			p.produce(p.confirmed(fmt.Sprintf("b%d-%d", round, i)))
 		}
 		require.NoError(t, node.Kill(t.Context()))
-		p.eventually("readiness is red", func() (bool, string) {
+		p.eventually("readiness names the server, and fails only for Postgres", func() (bool, string) {
 			status, body := n.get("/readyz")
-			return status == 503, body
+			if node == stack.Postgres() {
+				return status == 503 && !strings.Contains(body, `"database":"ok"`), body
+			}
+			return status == 200 && !strings.Contains(body, `"publisher":"ok"`), body
 		})
 		for i := range each / 2 {
 			p.produce(p.confirmed(fmt.Sprintf("b%d-%d", round, each/2+i)))
@@ -153,10 +157,7 @@ func TestDependenciesBecomeUnavailable(t *testing.T) {
 			err := p.pool.QueryRow(t.Context(), "SELECT count(*) FILTER (WHERE status = 'SENT'), count(*) FROM notifications").Scan(&sent, &all)
 			return err == nil && sent == each*(round+1), fmt.Sprintf("%d of %d, %v", sent, all, err)
 		})
-		p.eventually("readiness is green", func() (bool, string) {
-			status, body := n.get("/readyz")
-			return status == 200, body
-		})
+		p.eventually("every check passes", n.passesEveryCheck)
 	}
 	p.awaitEmpty(0)
 	for _, v := range p.mail.Verdicts() {
@@ -172,8 +173,9 @@ func TestStartsBeforeItsTables(t *testing.T) {
 	require.Equal(t, "wait for the tables", n.await("dependency unavailable, retrying")["duty"])
 	status, _ := n.get("/healthz")
 	require.Equal(t, 200, status)
-	status, _ = n.get("/readyz")
+	status, body := n.get("/readyz")
 	require.Equal(t, 503, status)
+	require.NotContains(t, body, "consumers", "no queue is to blame")
 	p.migrate()
 	n.await("ready")
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,7 +34,7 @@ func (r Reader) SkipAborted(ctx context.Context, partition int32, next int64) (i
 		return 0, err
 	}
 	for {
-		fetched, err := r.fetch(ctx, topic, partition, next)
+		fetched, err := r.fetch(ctx, topic, partition, next, readCommitted)
 		if err != nil {
 			return 0, fmt.Errorf("fetch offset %d of partition %d: %w", next, partition, err)
 		}
@@ -45,14 +46,14 @@ func (r Reader) SkipAborted(ctx context.Context, partition int32, next int64) (i
 	}
 }
 
-func (r Reader) fetch(ctx context.Context, topic description, partition int32, offset int64) (kmsg.FetchResponseTopicPartition, error) {
+func (r Reader) fetch(ctx context.Context, topic description, partition int32, offset int64, isolation int8) (kmsg.FetchResponseTopicPartition, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition = partition
 	p.CurrentLeaderEpoch = topic.leaders[partition].epoch
 	p.FetchOffset = offset
 	p.PartitionMaxBytes = maxFetchBytes
 	request := kmsg.NewPtrFetchRequest()
-	request.IsolationLevel = readCommitted
+	request.IsolationLevel = isolation
 	request.MaxBytes = maxFetchBytes
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: r.Topic, TopicID: topic.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	response, err := request.RequestWith(ctx, r.Client.Broker(int(topic.leaders[partition].broker)))
@@ -66,19 +67,29 @@ func (r Reader) fetch(ctx context.Context, topic description, partition int32, o
 	return fetched, kerr.ErrorForCode(fetched.ErrorCode)
 }
 
-// skipAborted reads only the headers of the batches. franz-go would decompress the records, which can take gigabytes.
-func skipAborted(fetched kmsg.FetchResponseTopicPartition, next int64) (after int64, found bool) {
-	for rest := fetched.RecordBatches; len(rest) >= lengthEndsAt; {
-		size := lengthEndsAt + int(binary.BigEndian.Uint32(rest[lengthAt:]))
-		var batch kmsg.RecordBatch
-		if size > len(rest) || batch.ReadFrom(rest[:size]) != nil { // the last one may be cut off
-			break
+// batches reads only the headers. franz-go would decompress the records, which can take gigabytes.
+func batches(fetched kmsg.FetchResponseTopicPartition) iter.Seq[kmsg.RecordBatch] {
+	return func(yield func(kmsg.RecordBatch) bool) {
+		for rest := fetched.RecordBatches; len(rest) >= lengthEndsAt; {
+			size := lengthEndsAt + int(binary.BigEndian.Uint32(rest[lengthAt:]))
+			var batch kmsg.RecordBatch
+			if size > len(rest) || batch.ReadFrom(rest[:size]) != nil { // the last one may be cut off
+				return
+			}
+			if !yield(batch) {
+				return
+			}
+			rest = rest[size:]
 		}
+	}
+}
+
+func skipAborted(fetched kmsg.FetchResponseTopicPartition, next int64) (after int64, found bool) {
+	for batch := range batches(fetched) {
 		if batch.NumRecords > 0 && !isAborted(batch, fetched.AbortedTransactions) { // compaction can leave a batch empty
 			return max(next, batch.FirstOffset), true
 		}
 		next = max(next, batch.FirstOffset+int64(batch.LastOffsetDelta)+1)
-		rest = rest[size:]
 	}
 	return next, false
 }

@@ -34,10 +34,11 @@ const (
 
 // The values of Kafka's protocol.
 const (
-	earliest      = -2 // as a timestamp
-	latest        = -1 // as a timestamp
-	readCommitted = 1  // as an isolation level
-	noCommit      = -1
+	earliest        = -2 // as a timestamp
+	latest          = -1 // as a timestamp
+	readUncommitted = 0  // as an isolation level
+	readCommitted   = 1  // as an isolation level
+	noCommit        = -1
 )
 
 // Partition is what a consumer group has read of one partition.

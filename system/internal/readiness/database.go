@@ -5,16 +5,13 @@ import (
 	"sync/atomic"
 
 	"mailproof/system/delivery"
+	"mailproof/system/pgsession"
 )
 
-// sqlMayWrite changes nothing. It fails on a read-only server, and without the table or the right to change it.
-const sqlMayWrite = `-- may_write
-SELECT FROM notifications LIMIT 0 FOR UPDATE`
-
-// Database checks that Postgres accepts the writes of a process.
+// Database checks that Postgres accepts and commits the writes of a process.
 //
-// A full disk answers every read, so only a write shows it. But a write leaves a dead row, even if it is rolled back.
-// So the check writes only after the server has refused some statement, and then until a write succeeds.
+// Each check commits, because a commit that hangs gives no error. A full disk shows only when a row is written, and that
+// leaves a dead row. So the check writes one only after the server has refused some statement, and then until that succeeds.
 type Database struct {
 	refusals atomic.Int64
 	// disproved is the number of refusals before the last write that succeeded.
@@ -24,9 +21,9 @@ type Database struct {
 // NoteRefusal takes note of an error that the server has sent.
 func (d *Database) NoteRefusal() { d.refusals.Add(1) }
 
-// Check returns nil if the process can write. write stores a dummy email, and rolls it back.
+// Check returns nil if the process can write. write stores a dummy email, and undoes it.
 func (d *Database) Check(ctx context.Context, db delivery.DB, write func(context.Context) error) error {
-	if _, err := db.Exec(ctx, sqlMayWrite); err != nil {
+	if err := pgsession.ProbeCommit(ctx, db, "notifications"); err != nil {
 		return err
 	}
 	refusals := d.refusals.Load()

@@ -7,6 +7,7 @@ package readiness
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ const (
 	Events   Subject = "events" // the bridge, which Kafka or a single event can hold up
 )
 
-// Check is one condition of /readyz.
+// Check is one entry in the body of /readyz.
 type Check struct {
 	Name    string
 	Subject Subject
@@ -50,7 +51,14 @@ func (f Failure) Summary() string {
 }
 
 func (f Failure) detail() string {
-	return f.Summary() + ". Failing for a minute in /readyz: " + strings.Join(f.Checks, ", ") + ". The reason: " + f.Reason
+	return f.Summary() + ". Checks that have failed for a minute: " + strings.Join(f.Checks, ", ") + ". The reason: " + f.Reason
+}
+
+// dated is an error that knows since when it holds. It does not continue the streak of an earlier one, so short stalls
+// of one partition after the other do not add up.
+type dated interface {
+	error
+	Since() time.Time
 }
 
 // streaks has, for the name of each failing check, since when it fails.
@@ -72,6 +80,8 @@ func (s streaks) note(now time.Time, instance string, checks []Check, results []
 			delete(s, c.Name)
 		} else if s[c.Name].IsZero() {
 			s[c.Name] = now
+		} else if cause, ok := errors.AsType[dated](results[i]); ok && cause.Since().After(s[c.Name]) {
+			s[c.Name] = cause.Since()
 		}
 	}
 	// The check that fails as a result may notice it a look earlier.

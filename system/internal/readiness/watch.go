@@ -3,6 +3,7 @@ package readiness
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -24,7 +25,7 @@ const (
 // Alerts is [alerts.Raiser].
 type Alerts interface {
 	Raise(context.Context, ...alerts.Alert) error
-	PostUnstored(alerts.Alert)
+	PostUnstored(context.Context, alerts.Alert) error
 }
 
 // Watch asks the checks of one process.
@@ -43,9 +44,12 @@ type Watch struct {
 // incident is the alert about one subject, as far as this process has got with it.
 type incident struct {
 	last Failure
-	// posted: the webhook was given the alert, by this process or by another one.
+	// posted: the webhook has got the alert without a row. Once it is stored, its row sees to that.
 	posted bool
 	stored bool
+	// failedPosts counts the posts without a row, and postAfter is when the next one is due.
+	failedPosts int
+	postAfter   time.Time
 }
 
 // Run looks until ctx ends. End it before the process begins to stop, because its checks fail from then on.
@@ -122,11 +126,20 @@ func (w *Watch) raise(ctx context.Context, in *incident, f Failure) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if err != nil && !in.posted {
-		w.Alerts.PostUnstored(in.alert())
+	return errors.Join(err, w.postUnlessStored(ctx, in))
+}
+
+func (w *Watch) postUnlessStored(ctx context.Context, in *incident) error {
+	if in.stored || in.posted || time.Now().Before(in.postAfter) {
+		return nil
+	}
+	if err := w.Alerts.PostUnstored(ctx, in.alert()); err != nil {
+		in.failedPosts++
+		in.postAfter = time.Now().Add(alerts.RepostBackoff.Step(in.failedPosts))
+		return fmt.Errorf("alert webhook: %w", err)
 	}
 	in.posted = true
-	return err
+	return nil
 }
 
 // store tells the other processes what fails now, and stores the incident's alert unless that is done.

@@ -20,10 +20,11 @@ type span struct{ from, to int }
 
 // story says when each check fails, and when Postgres stores nothing.
 type story struct {
-	fails    map[string][]span
-	hangs    string // this check fails by its timeout
-	unstored []span
-	stop     int
+	fails       map[string][]span
+	hangs       string // this check fails by its timeout
+	unstored    []span
+	webhookDown []span
+	stop        int
 }
 
 // journal notes what becomes of the alerts.
@@ -59,7 +60,14 @@ func (j *journal) Raise(_ context.Context, all ...alerts.Alert) error {
 	return nil
 }
 
-func (j *journal) PostUnstored(a alerts.Alert) { j.note("posted", a) }
+func (j *journal) PostUnstored(_ context.Context, a alerts.Alert) error {
+	if j.during(j.webhookDown) {
+		j.note("not posted", a)
+		return errors.New("connection refused")
+	}
+	j.note("posted", a)
+	return nil
+}
 
 func (j *journal) share(context.Context, Failure) (string, error) {
 	if j.during(j.unstored) {
@@ -126,12 +134,39 @@ func TestWhatReachesTheWebhook(t *testing.T) {
 		"Postgres is away for a moment": {
 			story{fails: failing{"bridge": always}, unstored: []span{{60, 80}, {100, 120}}, stop: 301}, []string{"65 posted events", "80 stored events"},
 		},
+		"the webhook is repaired before Postgres": {
+			story{fails: failing{"database": always}, unstored: always, webhookDown: []span{{0, 75}}, stop: 301},
+			[]string{"65 not posted Postgres", "70 not posted Postgres", "80 posted Postgres"},
+		},
+		"Postgres is repaired before the webhook": {
+			story{fails: failing{"database": {{0, 75}}}, unstored: []span{{0, 75}}, webhookDown: always, stop: 301},
+			[]string{"65 not posted Postgres", "70 not posted Postgres", "75 raised Postgres"},
+		},
 		"a check that hangs fails alone": {story{fails: failing{"database": always}, hangs: "database", stop: 301}, []string{"72 raised Postgres"}},
 		"it stops during the last look":  {story{fails: failing{"database": always}, hangs: "database", stop: 71}, nil},
 	} {
 		j, _ := c.run(t)
 		require.Equal(t, c.want, j.lines, name)
 	}
+}
+
+type stall struct {
+	error
+	since time.Time
+}
+
+func (s stall) Since() time.Time { return s.since }
+
+func TestStallsOfOnePartitionAfterTheOtherDoNotAddUp(t *testing.T) {
+	t.Parallel()
+	began, failing := time.Now(), streaks{}
+	at := func(second int) time.Time { return began.Add(time.Duration(second) * time.Second) }
+	look := func(now, since int) []Failure {
+		return failing.note(at(now), "notifyd-1", []Check{{Name: "progress", Subject: Events}}, []error{stall{errors.New("stalled"), at(since)}})
+	}
+	require.Empty(t, look(30, 0))
+	require.Empty(t, look(95, 50))
+	require.Len(t, look(110, 50), 1)
 }
 
 func TestTheAlertAndTheGaugeSayWhatFails(t *testing.T) {

@@ -2,8 +2,8 @@
 // and what operators do with dead emails.
 //
 // It guarantees that /healthz says only that the process lives, because a restart
-// does not repair a broker that is unavailable. /readyz fails, with the reasons,
-// while anything that emails need is unavailable. Recipients are masked.
+// does not repair a broker that is unavailable. /readyz fails only while the process
+// cannot take a request, and its body has the result of every check. Recipients are masked.
 //
 // It decides nothing itself: the [Operator] and the [Campaigns] do, and
 // [httpserver.Server] decides who may call them.
@@ -23,10 +23,12 @@ import (
 	"mailproof/system/notify/request"
 )
 
-// Check is one condition of readiness. Ask returns nil if it is met.
+// Check is one entry in the body of /readyz. Ask returns nil if it is met.
 type Check struct {
 	Name string
 	Ask  func(ctx context.Context) error
+	// Required: the process cannot take a request without it, so /readyz fails.
+	Required bool
 }
 
 type Config struct {
@@ -96,9 +98,13 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	status, parts := http.StatusOK, map[string]string{}
 	for _, c := range s.cfg.Checks {
 		parts[c.Name] = "ok"
-		if err := c.Ask(ctx); err != nil {
+		err := c.Ask(ctx)
+		if err == nil {
+			continue
+		}
+		parts[c.Name] = s.http.Reason(r, err)
+		if c.Required {
 			status = http.StatusServiceUnavailable
-			parts[c.Name] = s.http.Reason(r, err)
 		}
 	}
 	httpserver.JSON(w, status, parts)

@@ -94,22 +94,22 @@ func asker(t *testing.T, cfg Config) func(method, path, kind, body string) (int,
 	}
 }
 
-func TestReadinessNamesWhatIsMissing(t *testing.T) {
-	var broken error
+func TestReadinessNamesWhatIsMissingAndFailsOnlyForWhatARequestNeeds(t *testing.T) {
+	var database, lane error
 	get := serve(t, Config{Checks: []Check{
-		{Name: "database", Ask: func(context.Context) error { return nil }},
-		{Name: "lane ticket", Ask: func(context.Context) error { return broken }},
+		{Name: "database", Ask: func(context.Context) error { return database }, Required: true},
+		{Name: "lane ticket", Ask: func(context.Context) error { return lane }},
 	}})
-	status, _ := get("/readyz")
-	require.Equal(t, http.StatusOK, status)
-	broken = errors.New("consumers are gone")
+	lane = errors.New("consumers are gone")
 	status, body := get("/readyz")
+	require.Equal(t, http.StatusOK, status)
+	require.JSONEq(t, `{"database": "ok", "lane ticket": "consumers are gone"}`, body)
+	database = errors.New("read-only")
+	status, body = get("/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, status)
-	var parts map[string]string
-	require.NoError(t, json.Unmarshal([]byte(body), &parts))
-	require.Equal(t, map[string]string{"database": "ok", "lane ticket": "consumers are gone"}, parts)
+	require.JSONEq(t, `{"database": "read-only", "lane ticket": "consumers are gone"}`, body)
 	status, _ = get("/healthz")
-	require.Equal(t, http.StatusOK, status, "a restart would not bring the broker back")
+	require.Equal(t, http.StatusOK, status, "a restart would not bring the database back")
 }
 
 func TestPanicInAHandlerIsAnsweredAndReported(t *testing.T) {
@@ -128,7 +128,7 @@ func TestPanicInAHandlerIsAnsweredAndReported(t *testing.T) {
 
 func TestReadinessDoesNotWaitForEver(t *testing.T) {
 	get := serve(t, Config{Checks: []Check{
-		{Name: "database", Ask: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }},
+		{Name: "database", Ask: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, Required: true},
 	}})
 	status, _ := get("/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, status)
@@ -220,7 +220,7 @@ func TestFailuresHaveTheirStatus(t *testing.T) {
 
 func TestReadinessGivesNoReasonWithoutTheToken(t *testing.T) {
 	get := serve(t, Config{HTTP: httpserver.Config{Token: "0123456789abcdef"}, Checks: []Check{
-		{Name: "database", Ask: func(context.Context) error { return errors.New("user=shop") }},
+		{Name: "database", Ask: func(context.Context) error { return errors.New("user=shop") }, Required: true},
 	}})
 	status, body := get("/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, status)

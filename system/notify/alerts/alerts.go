@@ -3,9 +3,9 @@
 //
 // An alert is identified by kind, subject and occurrence. It guarantees that
 // raising the same one again, after a crash or by the sweeper, changes nothing:
-// the row is the record of it, and only the call that makes the row logs and
-// posts. [Raiser.Raise] returns nil only when the row is committed. The webhook
-// is best effort: what it misses is in the table. There are two exceptions. While [MailUnknown]
+// the row is the record of it, and only the call that makes the row logs it.
+// [Raiser.Raise] returns nil only when the row is committed. The row also says
+// whether the webhook has got it: one process posts it, and tries until it succeeds. There are two exceptions. While [MailUnknown]
 // waits for the reader of Postfix's log, the email's own row is its record. [NotReady] is
 // posted without a row while Postgres cannot store one.
 //
@@ -13,22 +13,15 @@
 package alerts
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
-	"time"
 
 	"mailproof/system/delivery"
 	"mailproof/system/internal/incidents"
 	"mailproof/system/notify/logging"
-	"mailproof/system/retry"
-	"mailproof/system/terminal"
 )
 
 type Kind string
@@ -74,7 +67,7 @@ const (
 	LogReaderFailing Kind = "log-reader-failing"
 	// LaneLate: a ticket has waited for two minutes, an urgent SMS for one, or another requested message for five.
 	LaneLate Kind = "lane-late"
-	// NotReady: a check of /readyz has failed for a minute.
+	// NotReady: a check in the body of /readyz has failed for a minute.
 	NotReady Kind = "not-ready"
 )
 
@@ -120,6 +113,7 @@ type Alert struct {
 func (a Alert) storable() Alert {
 	a.Subject, a.Occurrence = logging.Plain(a.Subject, 2000), logging.Plain(a.Occurrence, 200)
 	a.Detail = logging.Plain(a.Detail, 4000)
+	a.EventID = logging.Plain(a.EventID, 2000)
 	return a
 }
 
@@ -139,27 +133,14 @@ type Raiser struct {
 	hook  *webhook
 }
 
-// New makes a raiser; url "" means no webhook. Run must run for the webhook to
-// be called.
+// New makes a raiser; url "" means no webhook. Run must run in some process for the
+// webhook to be called.
 func New(table Table, log *slog.Logger, count Counter, url string) *Raiser {
 	r := &Raiser{table: table, log: log, count: count}
 	if url != "" {
-		r.hook = &webhook{
-			url: url, log: log, queue: make(chan queued, 256),
-			client: &http.Client{Timeout: 5 * time.Second},
-		}
+		r.hook = &webhook{url: url, client: &http.Client{Timeout: postTimeout}}
 	}
 	return r
-}
-
-// Run posts to the webhook until ctx ends.
-func (r *Raiser) Run(ctx context.Context) error {
-	if r.hook == nil {
-		<-ctx.Done()
-		return nil
-	}
-	r.hook.run(ctx)
-	return nil
 }
 
 // Raise records alerts. After an error it is not known which rows are there:
@@ -171,7 +152,7 @@ func (r *Raiser) Raise(ctx context.Context, alerts ...Alert) error {
 
 // RaiseNew is Raise, and says how many of them had not been raised before.
 func (r *Raiser) RaiseNew(ctx context.Context, alerts ...Alert) (int, error) {
-	fresh, err := store(ctx, r.table, alerts)
+	fresh, err := r.store(ctx, r.table, alerts)
 	for _, a := range fresh {
 		r.announce(a)
 	}
@@ -179,11 +160,14 @@ func (r *Raiser) RaiseNew(ctx context.Context, alerts ...Alert) (int, error) {
 }
 
 // store returns the alerts that are new, in their order, also if it fails after them.
-func store(ctx context.Context, table Table, alerts []Alert) (fresh []Alert, err error) {
+func (r *Raiser) store(ctx context.Context, table Table, alerts []Alert) (fresh []Alert, err error) {
 	rows := make([]delivery.Incident, len(alerts))
 	for i, a := range alerts {
 		a = a.storable()
-		rows[i] = delivery.Incident{Kind: string(a.Kind), Key: a.Subject, Occurrence: a.Occurrence, Details: a.Detail}
+		rows[i] = delivery.Incident{
+			Kind: string(a.Kind), Key: a.Subject, Occurrence: a.Occurrence, Details: a.Detail,
+			EventID: a.EventID, Attempts: a.Attempts, ForPosting: r.hook != nil && !a.Quiet,
+		}
 	}
 	inserted, err := incidents.Raise(ctx, table, rows)
 	isNew := make(map[delivery.Incident]bool, len(inserted))
@@ -200,9 +184,9 @@ func store(ctx context.Context, table Table, alerts []Alert) (fresh []Alert, err
 }
 
 // RaiseIn records alerts inside the caller's transaction. Call announce after the commit: it logs
-// and posts the new ones. After a crash between the two they are in the table only.
+// and counts the new ones.
 func (r *Raiser) RaiseIn(ctx context.Context, table Table, alerts ...Alert) (announce func(), err error) {
-	fresh, err := store(ctx, table, inOrder(alerts))
+	fresh, err := r.store(ctx, table, inOrder(alerts))
 	if err != nil {
 		return nil, err
 	}
@@ -226,94 +210,15 @@ func (r *Raiser) announce(a Alert) {
 	r.count.Alert(string(a.Kind))
 	r.log.Error("alert", "kind", string(a.Kind), a.Kind.subject(), a.Subject, logging.EventID, a.EventID,
 		logging.Attempts, a.Attempts, "detail", a.Detail)
-	if r.hook != nil && !a.Quiet {
-		r.hook.offer(queued{Alert: a})
-	}
 }
 
-// PostUnstored logs and posts an alert that the table could not store. Raise it later with Quiet, for the record.
-func (r *Raiser) PostUnstored(a Alert) {
+// PostUnstored logs and posts an alert that the table could not store. If that succeeds, raise it later with Quiet, for
+// the record.
+func (r *Raiser) PostUnstored(ctx context.Context, a Alert) error {
 	a = a.storable()
 	r.log.Error("alert not stored", "kind", string(a.Kind), a.Kind.subject(), a.Subject, "detail", a.Detail)
-	if r.hook != nil {
-		r.hook.offer(queued{Alert: a})
+	if r.hook == nil {
+		return nil
 	}
-}
-
-// maxPosts is how often an alert that emails have stopped is posted at most. With repostBackoff that spans 20 minutes.
-const maxPosts = 10
-
-var repostBackoff = retry.Backoff{First: 5 * time.Second, Max: 5 * time.Minute}
-
-// queued is an alert on its way to the webhook.
-type queued struct {
-	Alert
-	failures int
-}
-
-// isReposted: these alerts are few, and nothing else may tell a person that emails have stopped.
-func (k Kind) isReposted() bool { return k == NotReady || k == LaneLate || k == UrgentWaiting }
-
-type webhook struct {
-	url    string
-	client *http.Client
-	log    *slog.Logger
-	queue  chan queued
-}
-
-// offer never waits: a webhook that hangs must not hold a worker.
-func (w *webhook) offer(a queued) {
-	select {
-	case w.queue <- a:
-	default:
-		w.log.Warn("alert webhook too slow, alert not posted", "kind", string(a.Kind), a.Kind.subject(), a.Subject)
-		w.repost(a)
-	}
-}
-
-// repost queues an alert again after a pause, so that it holds up no other.
-func (w *webhook) repost(a queued) {
-	a.failures++
-	if a.Kind.isReposted() && a.failures < maxPosts {
-		time.AfterFunc(repostBackoff.Step(a.failures), func() { w.offer(a) })
-	}
-}
-
-func (w *webhook) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case a := <-w.queue:
-			if err := retry.Safely(func() error { return w.post(ctx, a.Alert) }); err != nil && ctx.Err() == nil {
-				w.log.Warn("alert webhook failed, alert not posted", "kind", string(a.Kind), a.Kind.subject(), a.Subject, "error", err)
-				w.repost(a)
-			}
-		}
-	}
-}
-
-func (w *webhook) post(ctx context.Context, a Alert) error {
-	body, err := json.Marshal(map[string]any{
-		"kind": a.Kind, "subject": terminal.Text(a.Subject), "event_id": a.EventID,
-		"attempts": a.Attempts, "detail": terminal.Text(logging.Mask(a.Detail)),
-	})
-	if err != nil {
-		return fmt.Errorf("encode: %w", err)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url, bytes.NewReader(body))
-	if err != nil {
-		return fmt.Errorf("request: %w", errors.Unwrap(err)) // without the URL, which is a secret
-	}
-	req.Header.Set("Content-Type", "application/json")
-	req.Close = true // a POST fails on a kept connection that the server closes, and is not repeated
-	resp, err := w.client.Do(req)
-	if err != nil {
-		return fmt.Errorf("post to %s: %w", req.URL.Host, errors.Unwrap(err))
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode >= 300 {
-		return fmt.Errorf("webhook returned %s", resp.Status)
-	}
-	return nil
+	return r.hook.post(ctx, a)
 }

@@ -3,25 +3,16 @@ package alerts
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"mailproof/system/notify/logging"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // table keeps alerts in memory, and fails so many times first.
 type table struct {
@@ -112,30 +103,6 @@ func TestAlertsOfATransactionAreRaisedInOrderAndOnce(t *testing.T) {
 	require.Equal(t, counts{"mail-expired": 2}, c)
 }
 
-func TestWebhookGetsEachAlertMasked(t *testing.T) {
-	got := make(chan map[string]any, 1)
-	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		body, _ := io.ReadAll(req.Body)
-		var m map[string]any
-		_ = json.Unmarshal(body, &m)
-		m["closes"] = req.Close
-		got <- m
-	}))
-	defer srv.Close()
-	r := New(&table{rows: map[string]string{}}, slog.New(slog.DiscardHandler), counts{}, srv.URL)
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- r.Run(ctx) }()
-	require.NoError(t, r.Raise(t.Context(), dead))
-	m := <-got
-	require.Equal(t, true, m["closes"], "the server may close a kept connection just before the next alert")
-	require.Equal(t, "ticket:b1", m["subject"])
-	require.NotContains(t, m["detail"], "anna@")
-	cancel()
-	require.NoError(t, <-done)
-	r.hook.client.CloseIdleConnections()
-}
-
 func TestErrorOfTheWebhookHidesItsURL(t *testing.T) {
 	for _, url := range []string{"http://127.0.0.1:1/hooks/hunter2", "http://[/hooks/hunter2"} {
 		err := New(&table{}, slog.New(slog.DiscardHandler), counts{}, url).hook.post(t.Context(), dead)
@@ -144,52 +111,14 @@ func TestErrorOfTheWebhookHidesItsURL(t *testing.T) {
 	}
 }
 
-// A webhook that hangs holds nobody: what it misses is in the table.
+// A webhook that hangs holds nobody.
 func TestRaiseNeverWaitsForTheWebhook(t *testing.T) {
 	tab := &table{rows: map[string]string{}}
-	r := New(tab, slog.New(slog.DiscardHandler), counts{}, "http://127.0.0.1:1") // nobody runs the queue
+	r := New(tab, slog.New(slog.DiscardHandler), counts{}, "http://127.0.0.1:1")
 	for i := range 1000 {
 		a := dead
 		a.Occurrence = "version " + string(rune('a'+i%26)) + strings.Repeat("x", i/26)
 		require.NoError(t, r.Raise(t.Context(), a))
 	}
 	require.Len(t, tab.rows, 1000)
-}
-
-// downWebhook fails so many posts, and notes the kind of each that it takes.
-type downWebhook struct {
-	fails, posts int
-	got          []string
-}
-
-func (w *downWebhook) RoundTrip(req *http.Request) (*http.Response, error) {
-	w.posts++
-	if w.posts <= w.fails {
-		return nil, errors.New("connection refused")
-	}
-	var body struct{ Kind string }
-	err := json.NewDecoder(req.Body).Decode(&body)
-	w.got = append(w.got, body.Kind)
-	return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody}, err
-}
-
-func TestOnlyAlertsThatEmailsHaveStoppedArePostedAgain(t *testing.T) {
-	run := func(fails int, raise func(*Raiser)) *downWebhook {
-		hook := &downWebhook{fails: fails}
-		synctest.Test(t, func(t *testing.T) {
-			r := New(&table{rows: map[string]string{}}, slog.New(slog.DiscardHandler), counts{}, "http://webhook.test")
-			r.hook.client.Transport = hook
-			raise(r)
-			ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
-			defer cancel()
-			require.NoError(t, r.Run(ctx))
-		})
-		return hook
-	}
-	raise := func(r *Raiser) {
-		r.PostUnstored(Alert{Kind: NotReady, Subject: "Postgres"})
-		require.NoError(t, r.Raise(t.Context(), dead, Alert{Kind: LaneLate, Subject: "ticket"}))
-	}
-	require.ElementsMatch(t, []string{"not-ready", "lane-late"}, run(7, raise).got)
-	require.Equal(t, 1+2*maxPosts, run(1000, raise).posts)
 }

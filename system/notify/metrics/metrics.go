@@ -117,7 +117,7 @@ func New() *Set {
 		s.sampled[name] = s.gauge(name, "sampled: "+help, "lane")
 	}
 	s.sampled[LongestWait] = s.gauge(LongestWait, "sampled: the longest wait of a message, whatever its cause, without retry delays after clear failures; not for marketing", "lane")
-	s.sampled[NotReady] = s.gauge(NotReady, "1 while a check of /readyz has failed for a minute: Postgres, RabbitMQ, events", "subject")
+	s.sampled[NotReady] = s.gauge(NotReady, "1 while a check in the body of /readyz has failed for a minute: Postgres, RabbitMQ, events", "subject")
 	s.sampled[ParkedEvents] = s.gauge(ParkedEvents, "sampled: parked events that wait for a decision")
 	s.sampled[QueueMessages] = s.gauge(QueueMessages, "sampled: messages that wait for a consumer; prefetched ones are not counted, and one in q.notify.campaign covers up to 250 emails", "queue")
 	s.sampled[QueueConsumers] = s.gauge(QueueConsumers, "sampled: consumers of a queue, of all processes", "queue")
