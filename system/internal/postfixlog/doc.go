@@ -16,7 +16,8 @@
 //  1. The log has the arrivals of the last email that became SENT before its first claim, and of the first SENT email
 //     that was claimed after its row's last change, or for a SENDING row [delivery.DotWindow] after that. Postfix logs
 //     "client=" before its 354, and a worker that gets the 354 any later writes no final dot unless it has changed the
-//     row. So each attempt that can deliver began between those two, whatever the log's clock says.
+//     row. So each attempt that can deliver began between those two, whatever the log's clock says. While a worker may be
+//     alive, the later email must also be claimed after the reader has seen that window pass by its own clock (watch.go).
 //  2. Each transaction between them is provably another email's, or was aborted or rejected. Each transaction with
 //     the email's own Message-ID was aborted or rejected, wherever it is. An open transaction is a doubt however old it is,
 //     because its worker may be paused between its last check and its dot.

@@ -367,6 +367,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
 	e := explaintest.New(t, tx, "internal/postfixlog", rows)
 	e.Explain("postfix_unresolved", sqlUnresolved, runningFor)
+	e.Explain("postfix_running", sqlRunning)
 	e.Explain("postfix_last_before", sqlLastBefore, middle)
 	e.Explain("postfix_first_claimed_after", sqlFirstClaimedAfter, middle)
 	e.Explain("postfix_sent_within", sqlSentWithin, middle, middle.Add(20*time.Millisecond))

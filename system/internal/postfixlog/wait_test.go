@@ -108,6 +108,10 @@ func TestAProofOfAbsenceEndsOnlyTheWaitForAnUnknownOutcome(t *testing.T) {
 	_, err = s.Store.Transient(t.Context(), second.Row.ID, second.Token, delivery.Refusal{Err: "421", Free: true, RetryAfter: time.Hour})
 	require.NoError(t, err)
 	s.age(time.Minute)
+	r, pass := s.newStoppedResolver()
+	s.decide(r)
+	pass(delivery.DotWindow)
+	s.decide(r)
 	s.confirm(s.deliver("later"))
 	states := func() (all []delivery.Status) {
 		for _, key := range []string{"cut", "killed", "old-worker", "throttled"} {
@@ -118,12 +122,12 @@ func TestAProofOfAbsenceEndsOnlyTheWaitForAnUnknownOutcome(t *testing.T) {
 	before := []delivery.Status{delivery.Failed, delivery.Sending, delivery.Sending, delivery.Failed}
 
 	for _, options := range []Options{{}, {Complete: true, DryRun: true}} {
-		s.Options = options
-		s.read(textOf(s.lines))
+		r.Options = options
+		s.decide(r)
 		require.Equal(t, before, states(), "%+v", options)
 	}
-	s.Options = Options{Complete: true}
-	s.read(textOf(s.lines))
+	r.Options = Options{Complete: true}
+	s.decide(r)
 	require.Equal(t, []delivery.Status{delivery.Pending, delivery.Pending, delivery.Sending, delivery.Failed}, states())
 	require.EqualValues(t, 2, s.woken.Load())
 }
