@@ -64,6 +64,8 @@ const (
 	senderFailed
 	countryFailed
 	probed // an SMS goes to a paused country
+
+	accountFailed // a later report about an accepted email
 )
 
 // Reply is the result of a request.

@@ -10,13 +10,26 @@ import (
 // failingProbeGap is the time between two SMS while accepted SMS keep failing. Each such probe may be lost.
 const failingProbeGap = 15 * time.Second
 
-// failures are the runs of SMS that the provider accepted, and that then failed because of their sender.
+const (
+	// After an accepted email has failed because of the account, one email is sent every accountProbeGap. That the provider
+	// accepts it proves nothing, so the pause ends when no further email has failed for accountPause.
+	accountProbeGap = 10 * time.Second
+	accountPause    = 30 * time.Second
+)
+
+// failures are the messages that the provider accepted, and that then failed because of their sender.
 type failures struct {
+	AccountFailedAt instant `json:",omitempty"` // the last failure of an email; 0 after accountPause
+	LastProbe       instant `json:",omitempty"` // the last email that was sent in such a pause
+
 	Failing   pause.Run     `json:",omitzero"` // with an error that holds for every country
 	Countries pause.Regions `json:",omitempty"`
 }
 
 func (f *failures) expire(now instant) {
+	if now > f.AccountFailedAt+accountPause {
+		f.AccountFailedAt = 0
+	}
 	if f.Countries.Expire(now); f.Failing.Over(now) {
 		f.Failing = pause.Run{}
 	}
@@ -24,6 +37,8 @@ func (f *failures) expire(now instant) {
 
 func (f *failures) record(e event) {
 	switch e.Kind {
+	case accountFailed:
+		f.AccountFailedAt = max(f.AccountFailedAt, e.at)
 	case delivered:
 		f.Failing = pause.Run{}
 		delete(f.Countries, e.to.Region)
@@ -35,6 +50,9 @@ func (f *failures) record(e event) {
 		f.Countries.Admit(e.at, e.to, failingProbeGap)
 	}
 }
+
+// AccountFailed notes that an accepted email failed because of the account, which pauses the account in all processes.
+func (b *Budget) AccountFailed() { b.note(accountFailed, "") }
 
 // SenderFailed notes that an accepted SMS failed because its sender can reach nobody. Several such failures in a row
 // pause the account in all processes.
@@ -74,4 +92,10 @@ func (b *Budget) Admit(recipient string) (wait time.Duration) {
 		b.kick()
 	}
 	return wait
+}
+
+func (b *Budget) isAccountPaused() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.view.AccountFailedAt > 0 && b.clock()+b.offset <= b.view.AccountFailedAt+accountPause
 }
