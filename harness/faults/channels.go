@@ -2,7 +2,6 @@ package faults
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
@@ -82,7 +81,7 @@ func smsUndelivered(s Site, p Params) Outage {
 		callbacks := s.Mail.(*providers.Server).Callbacks()
 		for _, a := range s.Mail.Ledger() {
 			if a.Stored && Returned(a.Fault) && slices.ContainsFunc(callbacks, func(c providers.Callback) bool {
-				return c.SID == a.MessageID && c.Code == http.StatusOK && (c.Status == "undelivered" || c.Status == "failed")
+				return c.SID == a.MessageID && c.Code/100 == 2 && (c.Status == "undelivered" || c.Status == "failed")
 			}) {
 				w.Keys = append(w.Keys, a.Key)
 			}

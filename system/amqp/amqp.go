@@ -55,7 +55,7 @@ type Config struct {
 	// Name is shown by the broker's tools: process and duty.
 	Name string
 	// Heartbeat, default 5 s, rounded to whole seconds by the protocol: a silent connection is
-	// closed after three heartbeats.
+	// closed after one and a half of these intervals.
 	Heartbeat time.Duration
 	// ConfirmTimeout bounds the wait for one confirm, default 30 s (TRAP-2-10:
 	// it must lie well above the p99 of confirm latency; a frozen queue leader

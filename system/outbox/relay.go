@@ -378,8 +378,6 @@ type ack struct {
 // them is known to have failed: what follows may belong to the same key.
 func (l *leader) produce(rows []row) *batch {
 	b := &batch{rows: rows, begun: time.Now(), acks: make(chan ack, len(rows)), state: make([]recordState, len(rows)), first: len(rows)}
-	// Not kgo.RecordDeliveryTimeout: it compares Timestamp, which is the database's, with the
-	// clock of this machine.
 	ctx, cancel := context.WithTimeout(context.Background(), l.cfg.DeliveryTimeout)
 	b.end = cancel
 	var failed atomic.Bool

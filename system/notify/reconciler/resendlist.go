@@ -40,8 +40,8 @@ type ResendListConfig struct {
 	Skew time.Duration
 	// MaxPages of 100 emails for one reading; default 50.
 	MaxPages int
-	// Interval between two requests; default 1 second. Resend allows a team two requests
-	// per second, emails included.
+	// Interval between two requests; default 1 second. They count against the team's rate limit,
+	// as its emails do.
 	Interval time.Duration
 	// Wrap, which may be nil, gets between the list and the network. It sees each request that is made.
 	Wrap func(http.RoundTripper) http.RoundTripper

@@ -31,6 +31,8 @@ type TwilioStore interface {
 // Twilio answers Twilio's status callbacks. Their signed URL names the row, so each proves that Twilio has accepted
 // that SMS. Twilio repeats a callback only for some seconds. So it counts as a late answer to the request, whatever
 // the row is doing, and is not postponed until the attempt has ended.
+//
+// Success is a 204, because Twilio counts any other reply without a Content-Type as a failure (its error 12300).
 type Twilio struct {
 	AuthToken string
 	URL       string // at which Twilio reaches the handler, without a query
@@ -68,7 +70,7 @@ func (t Twilio) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		report.Reason = "Twilio's error " + code
 	}
 	if !ok || report.ProviderID == "" {
-		h.done(w, Ignored, http.StatusOK, "callback ignored: it names no SMS")
+		h.done(w, Ignored, http.StatusNoContent, "callback ignored: it names no SMS")
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), t.Timeout+attemptEnds)
@@ -80,7 +82,7 @@ func (t Twilio) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case res == NotYet:
 		h.done(w, res, http.StatusServiceUnavailable, "callback comes before the attempt has ended", at...)
 	default:
-		h.done(w, res, http.StatusOK, "callback accepted", at...)
+		h.done(w, res, http.StatusNoContent, "callback accepted", at...)
 	}
 }
 

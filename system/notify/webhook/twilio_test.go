@@ -73,7 +73,7 @@ func TestStatusCallbacks(t *testing.T) {
 		"another row's":       {callback{status: "sent", key: "other"}, delivery.Unknown, delivery.Unknown, "", Refused},
 	} {
 		s := smsIn(c.before, c.sid)
-		require.Equal(t, c.want != Refused, c.answer(s) == http.StatusOK, name)
+		require.Equal(t, c.want != Refused, c.answer(s) == http.StatusNoContent, name)
 		require.Equal(t, map[Result]int{c.want: 1}, s.results, name)
 		require.Equal(t, c.after, s.status("k"), name)
 		require.Equal(t, c.want == Bounced, s.bounced["k"] == 1, name)
@@ -88,7 +88,7 @@ func TestACallbackDuringTheAttemptIsNotLost(t *testing.T) {
 		require.True(t, s.all["k"].LateAccepted)
 		require.Equal(t, "Twilio's error 30003", s.reports["k failed"].Reason)
 		time.AfterFunc(time.Second, func() { s.set("k", delivery.Sent) })
-		require.Equal(t, http.StatusOK, callback{status: "failed"}.answer(s))
+		require.Equal(t, http.StatusNoContent, callback{status: "failed"}.answer(s))
 		require.Equal(t, 1, s.bounced["k"])
 	})
 }
