@@ -94,7 +94,7 @@ groups:
           ) > 0
         labels: {severity: page}
         annotations:
-          summary: "Kafka deleted or lost events. If notifyd had not read them, their emails are neither sent nor cancelled until you re-emit them."
+          summary: "Kafka deleted or lost events. bookingd repeats its recent ones after 15 minutes, and other producers must repeat theirs."
           runbook: docs/runbooks/README.md#eventsdeleted
       - alert: TicketsWithoutOutcome
         # The second line is for a gauge that begins above 0.
@@ -103,7 +103,7 @@ groups:
           or (max(booking_tickets_without_outcome) > 0 unless max(last_over_time(booking_tickets_without_outcome[5m] offset 15m)))
         labels: {severity: page}
         annotations:
-          summary: "{{ $value }} tickets were confirmed over 15 minutes ago, and notifyd has reported nothing about them. They may be lost until you re-emit them."
+          summary: "{{ $value }} tickets were confirmed over 15 minutes ago, and notifyd has reported nothing about them. bookingd repeats their events twice."
           runbook: docs/runbooks/README.md#ticketswithoutoutcome
       - alert: LaneHasNoConsumers
         expr: max by (queue) (notifyd_queue_consumers{queue!="q.notify.dlq"}) == 0

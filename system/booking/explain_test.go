@@ -45,6 +45,7 @@ SELECT 'ticket:b-' || i, 'b-' || i, 1, 'EmailSent', 3, now() FROM generate_serie
 	e.Explain("lock", lockSQL, "b-7")
 	e.Explain("move", moveSQL, "b-7", "CANCELLED", 1, time.Now())
 	e.Explain("saveMail", saveMailSQL, saveMailArgs(mailEvent("b-7", 9, "EmailCancelled"))...)
+	e.Explain("tooLate", tooLateSQL, []string{"ticket:b-7"})
 	e.Explain("mail", mailSQL, sendings.Keys("ticket:b-7"))
 	e.Explain("unanswered", unansweredSQL, "b-5", unansweredPage, int64(0))
 	for _, file := range []string{"service.go", "mail.go", "reemit.go"} {

@@ -92,12 +92,24 @@ ORDER BY array_position($1::text[], dedupe_key)`
 // Mails stores the reported status of each email.
 type Mails struct{ Pool *pgxpool.Pool }
 
+// tooLateSQL follows saveMailSQL, which has locked the rows.
+const tooLateSQL = `UPDATE booking_mails SET cancelled_too_late = true WHERE dedupe_key = ANY($1::text[]) AND NOT cancelled_too_late`
+
 // Save stores all events, or none of them. It may be repeated. It takes one statement, and one more for each
-// further event of one email.
+// further event of one email, and for the cancellations that came too late.
 func (m Mails) Save(ctx context.Context, events []contract.MailEvent) error {
 	var batch pgx.Batch
 	for _, round := range rounds.Of(events, func(e contract.MailEvent) []string { return []string{e.DedupeKey} }).Rounds {
 		batch.Queue(saveMailSQL, saveMailArgs(rounds.Pick(events, round)...)...)
+	}
+	var tooLate []string
+	for _, e := range events {
+		if e.EventType == contract.EmailCancelTooLate {
+			tooLate = append(tooLate, e.DedupeKey)
+		}
+	}
+	if len(tooLate) > 0 {
+		batch.Queue(tooLateSQL, tooLate)
 	}
 	// One implicit transaction: pgx sends a batch as one.
 	if err := m.Pool.SendBatch(ctx, &batch).Close(); err != nil {

@@ -40,12 +40,16 @@ func (s *service) newBridge(requests request.Config) *kafka.Consumer {
 		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Topic: s.cfg.KafkaTopic, Group: s.cfg.KafkaGroup, Member: "notifyd-" + s.cfg.Instance,
 		MemberVariable: config.Prefix + "INSTANCE", Remembers: s.cfg.Retention, Ping: s.pingForBridge,
 		SessionTimeout: s.cfg.KafkaSessionTimeout, Committed: b.Committed, Retry: s.retry, Log: s.log,
-		Handler: kafka.Handler{Begin: s.holdCancelled, Handle: handle, Works: s.bridgeWorks, Park: b.Park, Finish: finish},
+		Handler: s.repeats().Drop(kafka.Handler{Begin: s.holdCancelled, Handle: handle, Works: s.bridgeWorks, Park: b.Park, Finish: finish}),
 		Deleted: s.unreadWatch().Check, Lost: s.unreadWatch().Lost, MinRetention: s.cfg.StaleAfter, Blocked: s.alarm.Blocked,
 		Overtake: true,
 	})
 	s.metrics.Registry.MustRegister(observe.Busy("notifyd_bridge_batch_seconds", consumer.Busy))
 	return consumer
+}
+
+func (s *service) repeats() bridge.Repeats {
+	return bridge.Repeats{Pool: s.bridgePool, Timeout: s.cfg.StatementTimeout, Metrics: s.metrics, Log: s.log}
 }
 
 // bridgeWorks tests the main pool too, because the bridge's alerts use it. No event is to blame if that is exhausted.

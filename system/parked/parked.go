@@ -81,6 +81,13 @@ WHERE decided_at IS NULL AND ($1::bigint[] IS NULL OR id = ANY($1)) AND position
 ORDER BY id
 LIMIT $3`
 
+	areRepeatsSQL = `-- parked_repeats
+SELECT coalesce((
+  SELECT NOT bool_or(p.decided_at IS NULL AND (p.topic, p.partition, p."offset") = (r.topic, r.partition, r."offset"))
+  FROM parked_events p WHERE p.body_digest = r.digest), false)
+FROM unnest($1::text[], $2::integer[], $3::bigint[], $4::text[]) WITH ORDINALITY AS r(topic, partition, "offset", digest, position)
+ORDER BY r.position`
+
 	decideSQL = `
 UPDATE parked_events SET decision = $2, decided_at = clock_timestamp(), actor = $3, why = $4, content = 'expires'
 WHERE id = $1 AND decided_at IS NULL`
@@ -96,6 +103,26 @@ func Park(ctx context.Context, db *pgxpool.Pool, events ...Event) error {
 		return fmt.Errorf("park %d events: %w", len(events), err)
 	}
 	return nil
+}
+
+// AreRepeats reports for each record whether an event with its body was parked before, also one that is decided or erased.
+// An undecided event is no repeat of itself: it is read again after a crash, which may have left its handling unfinished.
+func AreRepeats(ctx context.Context, db *pgxpool.Pool, records []*kgo.Record) ([]bool, error) {
+	var topics, digests []string
+	var partitions []int32
+	var offsets []int64
+	for _, r := range records {
+		topics = append(topics, r.Topic)
+		partitions = append(partitions, r.Partition)
+		offsets = append(offsets, r.Offset)
+		digests = append(digests, Digest(r.Value))
+	}
+	rows, _ := db.Query(ctx, areRepeatsSQL, topics, partitions, offsets, digests) // CollectRows returns its error
+	repeats, err := pgx.CollectRows(rows, pgx.RowTo[bool])
+	if err != nil {
+		return nil, fmt.Errorf("find repeats of parked events: %w", err)
+	}
+	return repeats, nil
 }
 
 // Works returns nil if the database carries out try and can commit. Nothing of try remains. A

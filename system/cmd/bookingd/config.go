@@ -45,7 +45,7 @@ type config struct {
 	RelayStandby         time.Duration `env:"RELAY_STANDBY" envDefault:"1s" doc:"how often a waiting relay tries to lead"`
 	RelaySessionTimeout  time.Duration `env:"RELAY_SESSION_TIMEOUT" envDefault:"10s" doc:"a paused or disconnected relay loses its lock after this time"`
 	RelayMaxRejections   int           `env:"RELAY_MAX_REJECTIONS" envDefault:"10" doc:"an event that Kafka rejects this often is dead: skipped, with an alert; an unavailable Kafka does not count"`
-	MailEventsTopic      string        `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"topic on which notifyd reports the status of each email; off: every email stays pending"`
+	MailEventsTopic      string        `env:"MAIL_EVENTS_TOPIC" envDefault:"mail.events" doc:"topic on which notifyd reports the status of each email; off: every email stays pending, and no lost event is repeated"`
 	MailEventsGroup      string        `env:"MAIL_EVENTS_GROUP" envDefault:"booking" doc:"consumer group for MAIL_EVENTS_TOPIC"`
 	MailEventsSession    time.Duration `env:"MAIL_EVENTS_SESSION_TIMEOUT" envDefault:"45s" doc:"a process that does not respond for longer loses its partitions of MAIL_EVENTS_TOPIC"`
 }

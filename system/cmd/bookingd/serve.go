@@ -79,8 +79,10 @@ func serve(ctx context.Context, cfg config, log *slog.Logger) error {
 		}, reg)
 		g.Go(func() error { return mails.Run(ctx) })
 		g.Go(func() error { mails.WatchLag(ctx); return nil })
-		tickets := outcomes.NewWatch(outcomes.Config{Pool: pool, Timeout: cfg.StatementTimeout, Retention: cfg.OutboxRetention, Log: log}, reg)
+		outcomesConfig := outcomes.Config{Pool: pool, Timeout: cfg.StatementTimeout, Retention: cfg.OutboxRetention, Log: log}
+		tickets := outcomes.NewWatch(outcomesConfig, reg)
 		g.Go(func() error { tickets.Run(ctx); return nil })
+		g.Go(func() error { outcomes.NewRepeater(outcomesConfig).Run(ctx); return nil })
 	}
 	g.Go(func() error { logReady(ctx, thenCheckSettings(ready, pool, log), log); return nil })
 	err = g.Wait()

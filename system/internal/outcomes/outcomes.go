@@ -1,11 +1,11 @@
-// Package outcomes counts the tickets about which notifyd has reported nothing, so that bookingd shows one that got lost
-// on the way, whatever the cause.
+// Package outcomes finds the events about which notifyd has reported nothing, whatever the cause. A [Repeater] has them
+// published again, and a [Watch] counts their tickets.
 //
-// Table bookings has no index on a time, so the outbox says which bookings were confirmed lately. A process reads each
-// event of the last day once, by id, and remembers the bookings whose ticket has no outcome yet. A count therefore costs
-// the new events and those bookings, however large the tables are. Each process counts for itself.
+// Table bookings has no index on a time, so the outbox says what has happened lately. A process reads the events of the
+// last day by id, and remembers those that have no outcome yet. A round therefore costs the new events and the open ones,
+// however large the tables are. Each process reads for itself, and all share the limits of the repeats.
 //
-// It must not write to the database.
+// It must not write a new event: a repeat keeps its event_id and its time, by which notifyd recognises it.
 package outcomes
 
 import (
@@ -28,7 +28,7 @@ const (
 	retryAfter = 5 * time.Second
 )
 
-// Config of a [Watch].
+// Config of a [Watch] or a [Repeater].
 type Config struct {
 	Pool *pgxpool.Pool
 	// Timeout of one statement.
@@ -59,7 +59,7 @@ func NewWatch(cfg Config, reg prometheus.Registerer) *Watch {
 // Run counts until ctx ends.
 func (w *Watch) Run(ctx context.Context) {
 	if w.cfg.Retention < maxAge {
-		w.cfg.Log.WarnContext(ctx, "the outbox keeps events for less than a day, so booking_tickets_without_outcome can miss lost tickets: "+
+		w.cfg.Log.WarnContext(ctx, "the outbox keeps events for less than a day, so lost events may be neither repeated nor counted: "+
 			"raise BOOKINGD_OUTBOX_RETENTION", "retention", w.cfg.Retention.String())
 	}
 	for failures := 0; ctx.Err() == nil; {

@@ -75,7 +75,8 @@ func (s shop) report(key string, outcome contract.MailEventType) {
 // pass moves all stored times back.
 func (s shop) pass(d time.Duration) {
 	s.exec(`UPDATE bookings SET updated_at = updated_at - $1::interval`, d)
-	s.exec(`UPDATE outbox SET created_at = created_at - $1::interval`, d)
+	s.exec(`UPDATE outbox SET created_at = created_at - $1::interval, published_at = published_at - $1::interval`, d)
+	s.exec(`UPDATE booking_repeat_turn SET taken_at = taken_at - $1::interval`, d)
 }
 
 func (s shop) requireCount(want int) {
@@ -236,18 +237,23 @@ func TestTheGaugeIsAbsentWithoutACount(t *testing.T) {
 	require.Equal(t, []float64{1}, exported())
 }
 
-// The outbox has a week of confirmations, and every hundredth has no outcome.
+// fillWeek stores a week of confirmations, of which every hundredth has no outcome.
+func (s shop) fillWeek(rows int) {
+	s.exec(`INSERT INTO bookings (id, status, recipient, updated_at)
+SELECT 'b-' || i, 'CONFIRMED', 'guest@example.test', now() - ($1 - i) * interval '168 hours' / $1 FROM generate_series(1, $1::int) AS i`, rows)
+	s.exec(`INSERT INTO outbox (event_id, topic, key, event_type, payload, created_at, published_at)
+SELECT gen_random_uuid(), 'booking.events', id, 'BookingConfirmed', jsonb_build_object('dedupe_key', 'ticket:' || id, 'generation', 1),
+  updated_at, updated_at FROM bookings ORDER BY updated_at`)
+	s.exec(`INSERT INTO booking_mails (dedupe_key, booking_id, generation, event_type, version, occurred_at)
+SELECT 'ticket:' || id, id, 1, 'EmailSent', 3, now() FROM bookings WHERE id NOT LIKE '%00'`)
+	s.exec(`VACUUM ANALYZE bookings, outbox, booking_mails`)
+}
+
 func TestNoStatementScansTheTable(t *testing.T) {
 	t.Parallel()
 	rows := explaintest.Rows(t, 35_000)
 	s := newShop(t)
-	s.exec(`INSERT INTO bookings (id, status, recipient, updated_at)
-SELECT 'b-' || i, 'CONFIRMED', 'guest@example.test', now() - ($1 - i) * interval '168 hours' / $1 FROM generate_series(1, $1::int) AS i`, rows)
-	s.exec(`INSERT INTO outbox (event_id, topic, key, event_type, payload, created_at, published_at)
-SELECT gen_random_uuid(), 'booking.events', id, 'BookingConfirmed', '{}', updated_at, updated_at FROM bookings ORDER BY updated_at`)
-	s.exec(`INSERT INTO booking_mails (dedupe_key, booking_id, generation, event_type, version, occurred_at)
-SELECT 'ticket:' || id, id, 1, 'EmailSent', 3, now() FROM bookings WHERE id NOT LIKE '%00'`)
-	s.exec(`VACUUM ANALYZE bookings, outbox, booking_mails`)
+	s.fillWeek(rows)
 
 	process := newTickets(s.pool, time.Hour)
 	start, err := process.findStart(t.Context())
@@ -267,7 +273,7 @@ SELECT 'ticket:' || id, id, 1, 'EmailSent', 3, now() FROM bookings WHERE id NOT 
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = tx.Rollback(context.WithoutCancel(t.Context())) })
 	e := explaintest.New(t, tx, "outcomes", rows)
-	e.Explain("page", pageSQL, 0, pageSize, minAge.Microseconds(), maxAge.Microseconds())
+	e.Explain("page", pageSQL, 0, pageSize, minAge.Microseconds(), maxAge.Microseconds(), confirmationTypes)
 	e.Explain("confirmed", confirmedSQL, bookings, minAge.Microseconds(), maxAge.Microseconds())
 	e.Explain("unreported", unreportedSQL, keys)
 	e.Check(func(string) int64 { return 2 * pageSize })

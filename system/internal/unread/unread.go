@@ -25,7 +25,7 @@ import (
 	"mailproof/system/observe"
 )
 
-const advice = "Run bookingd re-emit for their bookings: docs/runbooks/README.md#eventsdeleted shows how to find them"
+const advice = "bookingd repeats its recent events: docs/runbooks/README.md#eventsdeleted shows which others need bookingd re-emit"
 
 // Watch looks after one consumer group.
 type Watch struct {
