@@ -51,6 +51,7 @@ func (s *service) resendWebhooks() (http.Handler, error) {
 	h, err := webhook.New(webhook.Config{
 		Secret: s.cfg.ResendWebhookSecret, Store: s.marketingStore, Reports: webhook.Reports{DB: s.marketingPool}, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
 		Suppressions: s.marketingStore, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout, Retention: s.cfg.Retention,
+		AccountFailed: s.accountFailed,
 	})
 	if err != nil {
 		return nil, errors.New(config.Prefix + "RESEND_WEBHOOK_SECRET: " + err.Error())

@@ -52,6 +52,7 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 		s, fresh, connectionLimit, waiting := b.refresh()
 		if !b.cfg.SMS && b.cfg.Name == "" {
 			m.Budget(s.rate(b.cfg.Limits), connectionLimit, s.Day.sum())
+			m.AccountPaused(b.isAccountPaused())
 		}
 		if fresh > 0 {
 			if time.Since(last) > time.Minute {
@@ -105,7 +106,7 @@ func (b *Budget) refresh() (s state, throttles, connectionLimit int, waiting boo
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	active := b.clock() < b.used+activeFor || b.connections.Open > 0
-	failing := b.view.Failing.Paused() || len(b.view.Countries) > 0
+	failing := b.view.Failing.Paused() || len(b.view.Countries) > 0 || b.view.AccountFailedAt > 0
 	if active || failing || b.cfg.DailyQuota > 0 {
 		b.kick()
 	}
@@ -194,6 +195,8 @@ func (b *Budget) PauseReason(class Class) string {
 	switch slices.Sort(countries); {
 	case s.Failing.Paused():
 		return "paused, because SMS keep failing for their sender"
+	case s.AccountFailedAt > 0:
+		return "paused, because the provider gives up accepted emails for a fault of the account"
 	case class == Marketing && s.quotaUsed(b.cfg.Limits):
 		return "paused, because marketing has used its part of the daily quota"
 	case s.ClosedAt > 0:

@@ -26,6 +26,7 @@ type Set struct {
 	revived     *prometheus.CounterVec
 	stops       *prometheus.CounterVec
 	lanePaused  *prometheus.GaugeVec
+	pauses      pauses
 	bridge      *prometheus.CounterVec
 	campaigns   *prometheus.CounterVec
 	requests    *prometheus.CounterVec
@@ -166,7 +167,7 @@ func (s *Set) Start(lane string, retryQueues []string) {
 	s.inFlight.WithLabelValues(lane)
 	s.panics.WithLabelValues("lane " + lane)
 	s.slow.WithLabelValues(lane)
-	s.lanePaused.WithLabelValues(lane)
+	s.LanePaused(lane, false)
 }
 
 // StartRequests exports the counter of requests at zero.
@@ -342,14 +343,6 @@ func (s *Set) Returned(lane string) { s.returned.WithLabelValues(lane).Inc() }
 
 // RefusedSettle counts an outcome that came too late, because another worker had taken the row.
 func (s *Set) RefusedSettle(lane string) { s.stops.WithLabelValues(lane).Inc() }
-
-func (s *Set) LanePaused(lane string, paused bool) {
-	v := 0.0
-	if paused {
-		v = 1
-	}
-	s.lanePaused.WithLabelValues(lane).Set(v)
-}
 
 func (s *Set) Bridge(result string, n int) {
 	if n > 0 {

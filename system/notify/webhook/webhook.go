@@ -5,6 +5,7 @@
 //	                                            waits after an unresolved attempt, becomes SENT
 //	email.bounced, failed, suppressed           the same, EmailBounced is published, and the
 //	                                            reason is kept in table provider_reports
+//	email.failed, because of the account        also [Config.AccountFailed]
 //	email.complained                            the same without EmailBounced: it arrived
 //	contact.updated, if unsubscribed            the address is suppressed
 //	any other event                             nothing
@@ -109,6 +110,9 @@ type Config struct {
 	Reports ReportStore
 	// Suppressions may be nil: no address is suppressed.
 	Suppressions Suppressor
+	// AccountFailed, if set, learns that the provider has given up a SENT email because of the account. It may be called
+	// again for the same email. After an error, the provider repeats the webhook.
+	AccountFailed func(ctx context.Context, row delivery.Row, reason string) error
 	// KeyOf reads the key from the tag that the emails carry; Tag is its name.
 	Tag   string
 	KeyOf func(tag string) (key string, ok bool)
@@ -305,6 +309,12 @@ func (h *Handler) handleEvent(ctx context.Context, w http.ResponseWriter, e even
 
 // report stores a report about a SENT email, and writes the event of a bounce. It may be repeated.
 func (h *Handler) report(ctx context.Context, row delivery.Row, means meaning, e event) error {
+	// First, so that the email has its next sending before anybody hears that this one has failed.
+	if e.isAboutAccount() && h.cfg.AccountFailed != nil {
+		if err := h.cfg.AccountFailed(ctx, row, e.reason()); err != nil {
+			return err
+		}
+	}
 	if means.returned {
 		if err := h.recordCopy(ctx, row, means, e); err != nil {
 			return err

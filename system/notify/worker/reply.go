@@ -18,9 +18,9 @@ import (
 const (
 	// alertAlone is how many rejections of one message raise an alert, if there is no other message to compare it with.
 	alertAlone = 3
-	// incidentGap is how long a lane must run before its next pause is a new incident, with an alert of its own. A
+	// IncidentGap is how long a lane must run before its next pause is a new incident, with an alert of its own. A
 	// server that accepts some emails can stop the lane every few seconds.
-	incidentGap = 10 * time.Minute
+	IncidentGap = 10 * time.Minute
 )
 
 // reportReply reports a provider's reply to the scheduler and the budget. It adds to the result what the scheduler concludes
@@ -143,6 +143,6 @@ func (w *Worker) alertOfProvider(ctx context.Context, c *claimed, res result) er
 		return nil
 	}
 	alert := alerts.Alert{Kind: res.alert, EventID: c.row.EventIDText(), Detail: res.err.Error()}
-	alert.Subject, alert.Occurrence = w.providers[w.laneConfig.Providers[0]].Account.budget.Incident(ctx, string(res.alert), w.lane, incidentGap)
+	alert.Subject, alert.Occurrence = w.providers[w.laneConfig.Providers[0]].Account.budget.Incident(ctx, string(res.alert), w.lane, IncidentGap)
 	return w.raise(ctx, alert)
 }
