@@ -26,10 +26,11 @@ const (
 
 // UnmarshalText reads the variable HTTP_AUTH.
 func (a *Auth) UnmarshalText(text []byte) error {
-	*a = Auth(text)
-	if *a != AuthToken && *a != AuthLoopback {
+	auth := Auth(text)
+	if auth != AuthToken && auth != AuthLoopback { // it may be a token, so it is not kept for "config" to show
 		return errors.New("must be token or loopback")
 	}
+	*a = auth
 	return nil
 }
 

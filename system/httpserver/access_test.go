@@ -25,3 +25,9 @@ func TestWithoutATokenNotEvenThisMachineMayCall(t *testing.T) {
 		require.Contains(t, response.Body.String(), "X_TOKEN", name)
 	}
 }
+
+func TestATokenInHTTPAuthIsNotKept(t *testing.T) {
+	var auth Auth
+	require.Error(t, auth.UnmarshalText([]byte("Bearer 0123456789abcdef")))
+	require.Empty(t, auth)
+}

@@ -36,6 +36,8 @@ var foreignSyntaxes = []foreignSyntax{
 	{system: "Jinja, Liquid or Twig", pattern: regexp.MustCompile(`(\{%[-+~]?\s*[a-z_]+(?:[-+~]?%\}|\s.*?%\}|\s.*|$)|\{#\s[^{}]*\s#\})`)},
 	{system: "SendGrid, ERB or PHP", pattern: regexp.MustCompile(`(<%[=-]?\s*[\pL_@].{0,120}?%>|\[%\s*\pL.{0,80}?%\]|<\?(?:=|php\s).{0,120}?\?>)`)},
 	{system: "JavaScript, Java, Ruby or Python", pattern: regexp.MustCompile(`(\$!?\{\s*[\pL_][^{}]{0,80}\}|[#%]\{@?[\pL_][\pL\d_.]*\}|%\([\pL_]\w*\)[sd])`)},
+	{system: "Salesforce", pattern: regexp.MustCompile(`(\{!\s*\pL[\w.]*\s*\})`)},
+	{system: "Go, with one brace too few", plainOnly: true, pattern: regexp.MustCompile(`(?:^|[\s>"=/])(\{\s*\.\pL[\w.]*\s*\})`)},
 	{system: "Mailjet or Campaign Monitor", pattern: regexp.MustCompile(`(\[\[\s*\pL[\w.:]+(?:"[^"]*")?\s*\]\]|\[\w+,\s*fallback=[^\]]*\])`)},
 	// Between hyphens or brackets, an ordinary word is no placeholder.
 	{system: "SendGrid", plainOnly: true, pattern: regexp.MustCompile(

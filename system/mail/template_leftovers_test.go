@@ -39,6 +39,7 @@ func TestAPlaceholderOfAnotherSystemIsRefusedInEachPart(t *testing.T) {
 		"*|FNAME|*", "*|IF:VIP|*", "{% if name %}", "{%- endif -%}", "{%endif%}", "{# note #}", "-firstName-", "-first_name-", "-name-",
 		"<%asm_group_unsubscribe_url%>", "<%= @user.name %>", "[%first_name%]", "%recipient.name%", "%unsubscribe_url%", "%ADDRESS%", "%%FirstName%%",
 		"${name}", "${ user.name }", "#{name}", "%{name}", "%(name)s", "{name}", "{$name}", "{0}", "[[data:firstname]]", "[firstname,fallback=you]",
+		"{!Contact.FirstName}", "{.name}",
 	} {
 		text := "Hi " + placeholder + ", welcome"
 		problems := problemsOf(t, files{

@@ -1,8 +1,10 @@
 package campaign
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"mailproof/system/delivery"
@@ -23,8 +25,10 @@ const (
 
 // Names and values, as [key] writes them.
 var (
-	plainStatusName = oneOf(`(email)?(contact|member)?(status|statut)`)
+	plainStatusName = oneOf(`(email)?(contact|member|list|audience)?(status|statut)`)
 	plainStateName  = oneOf(`(email)?(contact)?state (email)?(contact|member)?estado`)
+	// consentPath is a field of an API that was written as a column, such as email_marketing_consent.state.
+	consentPath = oneOf(`(subscriptions)?` + topic + `+consent` + topic + `*(state|status)?`)
 
 	grantedValue = oneOf(`subscriber marketingcontact allow(ed)? granted given consent(ed)? accepted agreed (single|double|confirmed)optin`)
 	refusedValue = oneOf(`withdrawn revoked denied`)
@@ -35,7 +39,20 @@ var (
 	noSubscriberValue = oneOf(`no[nt]subscribed neversubscribed cleaned`)
 )
 
+var (
+	// recordPrefix begins the name of a column in a CRM's report, as in "Contact: Email Opt Out".
+	recordPrefix = regexp.MustCompile(`(?i)^\s*(contact|lead|customer|person|profile|member|subscriber|user)\s*[:.]`)
+	// marketingSuffix names the kind of email that a column is about, as in "Opted out of email: Marketing Information".
+	marketingSuffix = regexp.MustCompile(`(?i):\s*(marketing|newsletter|promotion)[^:]*$`)
+)
+
 func kindOf(column string) columnKind {
+	withoutPrefix := recordPrefix.ReplaceAllString(column, "")
+	withoutSuffix := marketingSuffix.ReplaceAllString(withoutPrefix, "")
+	return cmp.Or(kindOfName(column), kindOfName(withoutPrefix), kindOfName(withoutSuffix))
+}
+
+func kindOfName(column string) columnKind {
 	switch {
 	case matches(leftAtColumn, crmLeftAtColumn)(column):
 		return optOutTimeColumn
@@ -45,7 +62,7 @@ func kindOf(column string) columnKind {
 		return plainStatusColumn
 	case matches(plainStateName)(column):
 		return plainStateColumn
-	case matches(subscribedColumn, crmSubscribedColumn, statusColumn, crmStateColumn)(column):
+	case matches(subscribedColumn, crmSubscribedColumn, statusColumn, crmStateColumn, consentPath)(column):
 		return consentColumn
 	}
 	return unrelatedColumn

@@ -22,10 +22,13 @@ func TestAnUnknownValueIsCountedAndQuoted(t *testing.T) {
 func TestColumnsAboutSomethingElseStopNoRow(t *testing.T) {
 	t.Parallel()
 	for column, cells := range map[string][]string{
-		"Status":     {"shipped", "pending", ""},
-		"State":      {"Ohio", "NO", "ON", "disabled", "enabled"},
-		"Tax Exempt": {"yes", "no"},
-		"gdpr_ok":    {"no"},
+		"Status":                         {"shipped", "pending", ""},
+		"State":                          {"Ohio", "NO", "ON", "disabled", "enabled"},
+		"Tax Exempt":                     {"yes", "no"},
+		"gdpr_ok":                        {"no"},
+		"Contact: Do Not Call":           {"true"},
+		"Opted out of email: One to One": {"true"},
+		"sms_marketing_consent.state":    {"unsubscribed"},
 	} {
 		body := "email," + column
 		for i, cell := range cells {
@@ -34,6 +37,24 @@ func TestColumnsAboutSomethingElseStopNoRow(t *testing.T) {
 		receipt, err := dryRun(t, list(body), nil)
 		require.NoError(t, err, column)
 		assert.Equal(t, len(cells), receipt.New, column)
+	}
+}
+
+func TestAColumnIsRecognisedWithTheNameOfItsRecordOrTopic(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ column, refuses, allows string }{
+		{"Contact: Email Opt Out", "1", "0"},
+		{"Contact.HasOptedOutOfEmail", "true", "false"},
+		{"customer.accepts_marketing", "false", "true"},
+		{"Opted out of email: Marketing Information", "true", ""},
+		{"email_marketing_consent.state", "unsubscribed", "subscribed"},
+		{"emailMarketingConsent.marketingState", "NOT_SUBSCRIBED", "SUBSCRIBED"},
+		{"subscriptions.email.marketing.consent", "UNSUBSCRIBED", "SUBSCRIBED"},
+		{"List Status", "unsubscribed", "subscribed"},
+	} {
+		got, err := readAll(list(fmt.Sprintf("email,%s\nb@x.test,%s\na@x.test,%s\n", c.column, c.refuses, c.allows)))
+		require.NoError(t, err, c.column)
+		assert.Equal(t, []string{"a@x.test||H|T"}, got, c.column)
 	}
 }
 
