@@ -73,7 +73,8 @@ func (s *System) writeProject(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if config, err = ownProject(config, s.project, s.settings, machineFiles{s.shared, s.changesBelow}); err == nil {
+	config, err = ownProject(config, s.project, s.settings, machineFiles{s.shared, s.changesBelow})
+	if err == nil {
 		config, err = trustingProject(config, s.certificates)
 	}
 	if err != nil {

@@ -22,7 +22,8 @@ func (s *System) shareEngine(ctx context.Context) error {
 	if !isLocal {
 		return fmt.Errorf("compose needs Docker on a Unix socket of this machine, but $DOCKER_HOST or its context names %s", host)
 	}
-	if s.engine, err = realPath(path); err != nil {
+	s.engine, err = realPath(path)
+	if err != nil {
 		return fmt.Errorf("compose needs a running Docker: %w", err)
 	}
 	return nil

@@ -37,7 +37,8 @@ func (s *System) protectFolder(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.scratch, err = realPath(s.scratch); err != nil {
+	s.scratch, err = realPath(s.scratch)
+	if err != nil {
 		return err
 	}
 	s.folder = filepath.Join(s.scratch, "seen")

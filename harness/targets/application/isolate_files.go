@@ -153,7 +153,7 @@ func (s *System) sandboxHints(said string) (hints []string) {
 	}
 	logs := strings.Join(append(s.logTails(), said), "\n")
 	if sockets := s.refusedSockets(logs); len(sockets) > 0 {
-		hints = append(hints, socketHint(sockets))
+		hints = append(hints, s.file.socketHint(sockets))
 	}
 	if folders := s.refusedFolders(logs); len(folders) > 0 {
 		hints = append(hints, fmt.Sprintf("The application could not write to %s, for which the kernel allows no throwaway layer. "+
@@ -180,12 +180,15 @@ var socketOwners = map[string]*regexp.Regexp{
 	Postgres: regexp.MustCompile(`(?i)pgsql|postgres`), MySQL: regexp.MustCompile(`(?i)mysql|mariadb`), Redis: regexp.MustCompile(`(?i)redis|valkey`),
 }
 
-func socketHint(sockets []string) string {
+func (f File) socketHint(sockets []string) string {
 	remedy := "Use a server of the test, such as $POSTGRES_URL with services: [postgres]"
 	for _, service := range []string{Redis, MySQL, Postgres} {
 		if slices.ContainsFunc(sockets, socketOwners[service].MatchString) {
 			remedy = fmt.Sprintf("Use $%s, with services: [%s]", given[service][0], service)
 		}
+	}
+	if f.Compose != "" {
+		remedy = "Use a server of the compose file"
 	}
 	return fmt.Sprintf("The application tried to connect to %s, but a test reaches no socket of this machine. %s. "+
 		"To let it use and change the real one, list the path under share in mailproof.yaml.", firstFew(sockets), remedy)

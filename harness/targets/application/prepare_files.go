@@ -41,7 +41,8 @@ func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFile
 	shared := slices.Concat(realPaths("/tmp", "/var/tmp", "/dev/shm", os.TempDir(), os.Getenv("HOME")), folder)
 	own := s.ownPaths()
 	for path, use := range s.resolve(paths) {
-		inFolder, isDevice := insideAny(folder, path), sandbox.Inside("/dev", path) && !sandbox.Inside("/dev/shm", path)
+		inFolder := insideAny(folder, path)
+		isDevice := sandbox.Inside("/dev", path) && !sandbox.Inside("/dev/shm", path)
 		isReal := insideAny(s.shared, path)
 		isOwn := insideAny(own, path) || isDevice
 		if use&(trace.Connect|trace.Bind) == trace.Connect && isReal && !harmlessSocket.MatchString(path) {

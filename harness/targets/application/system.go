@@ -116,7 +116,8 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 			err = errors.Join(f.explainMariaDB(s.Explain(err)), s.Close(context.WithoutCancel(ctx)))
 		}
 	}()
-	if s.shared, err = f.sharedPaths(); err != nil {
+	s.shared, err = f.sharedPaths()
+	if err != nil {
 		own = false
 		return s, err
 	}
@@ -148,7 +149,8 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 		}
 	}
 	if f.Compose == "" {
-		if services, err = s.startServices(ctx, name); err != nil {
+		services, err = s.startServices(ctx, name)
+		if err != nil {
 			return s, err
 		}
 	}

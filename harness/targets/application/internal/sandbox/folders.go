@@ -107,7 +107,8 @@ func (s *Sandbox) showFolder(dir string) error {
 		if len(below) == 0 && !isTemporary {
 			return s.showReadOnly(dir)
 		}
-		if below, err = s.rebuild(dir, changes, work); err != nil {
+		below, err = s.rebuild(dir, changes, work)
+		if err != nil {
 			return fmt.Errorf("isolate %s: %w", dir, err)
 		}
 	}

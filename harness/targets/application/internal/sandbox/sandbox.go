@@ -89,7 +89,8 @@ func (s *Sandbox) target(path string) string { return filepath.Join(s.Dir, "root
 func (s *Sandbox) Build(binds []Bind) (err error) {
 	s.binds = slices.Clone(binds)
 	slices.SortStableFunc(s.binds, func(a, b Bind) int { return strings.Compare(a.Target, b.Target) })
-	if s.mounts, err = Mounts(); err != nil {
+	s.mounts, err = Mounts()
+	if err != nil {
 		return err
 	}
 	if err := errors.Join(s.addMounts(), s.addUnmapped()); err != nil {
@@ -133,7 +134,8 @@ func (s *Sandbox) pivot() (err error) {
 	if err := mount("", s.target("/"), "", unix.MS_PRIVATE, ""); err != nil {
 		return err
 	}
-	if s.root, err = os.OpenRoot(s.target("/")); err != nil {
+	s.root, err = os.OpenRoot(s.target("/"))
+	if err != nil {
 		return err
 	}
 	if err := unix.Chdir(s.target("/")); err != nil {

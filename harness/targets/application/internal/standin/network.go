@@ -83,7 +83,8 @@ func attribute(kind uint16) unix.RtAttr { return unix.RtAttr{Len: unix.SizeofRtA
 func request(kind uint16, parts ...any) (err error) {
 	var body []byte
 	for _, part := range parts {
-		if body, err = binary.Append(body, binary.NativeEndian, part); err != nil {
+		body, err = binary.Append(body, binary.NativeEndian, part)
+		if err != nil {
 			return err
 		}
 	}
