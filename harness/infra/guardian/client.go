@@ -1,6 +1,7 @@
 package guardian
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -179,7 +180,7 @@ func (g *Guardian) Run(ctx context.Context, scratch string, c Command) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	name := strings.Join(append([]string{filepath.Base(c.Path)}, c.Args...), " ")
+	name := cmp.Or(c.Name, strings.Join(append([]string{filepath.Base(c.Path)}, c.Args...), " "))
 	if err := p.Wait(ctx); err != nil {
 		killing, cancel := context.WithTimeout(context.WithoutCancel(ctx), bound)
 		defer cancel()

@@ -84,6 +84,8 @@ type Command struct {
 	// StopSignal asks the process to end by itself at the end of the run; 0
 	// means that SIGKILL will do.
 	StopSignal syscall.Signal
+	// Name is how an error of [Guardian.Run] calls it; "" is the program with its arguments.
+	Name string
 }
 
 // User is a user and its primary group.

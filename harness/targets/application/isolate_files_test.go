@@ -266,6 +266,8 @@ func TestFoldersOfTheKernelAreTheRunsOwn(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, got, command)
 	}
+	_, err = s.Output(t.Context(), "exit 3")
+	require.Regexp(t, "^sh -c exit 3: ", err, "the error shows nothing of the sandbox")
 	after, err := os.ReadFile("/proc/sysvipc/msg")
 	require.NoError(t, err)
 	require.Equal(t, queues, after)

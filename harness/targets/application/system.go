@@ -254,6 +254,7 @@ func (s *System) shell(name, line string) guardian.Command {
 		words := s.sandbox.Command("/bin/sh", "-c", `cd "$0" && exec /bin/sh -c "$1"`, s.file.Dir, line)
 		c.Path = words[0]
 		c.Args = words[1:]
+		c.Name = "sh -c " + line
 	}
 	return c
 }
