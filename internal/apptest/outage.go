@@ -28,15 +28,16 @@ func (t *tester) tryRequiredOutage(ctx context.Context, f *Fault, first *facts.R
 	if first.LongOutage == nil || first.LongOutage.Required {
 		return first, nil
 	}
-	gaveUp := judge.GaveUpInOutage(t.model, first)
-	skippedRetries := t.model.Read(first).FeltOutage() && first.LongOutage.Rounds > noteRetries
-	if !gaveUp && !skippedRetries {
+	seen := t.model.Read(first)
+	missing := len(seen.Missing())+len(seen.MissedReminders()) > 0
+	skippedRetries := seen.FeltOutage() && first.LongOutage.Rounds > noteRetries
+	if !missing && !skippedRetries {
 		return first, nil
 	}
 	t.Progress("runs again, with an outage of " + judge.About(requiredOutage))
 	strict := *t
 	strict.model = t.model.WithOutage(requiredOutage)
-	strict.gaveUpBefore = gaveUp
+	strict.gaveUpBefore = judge.GaveUpInOutage(t.model, first)
 	run := func() (*facts.Record, error) { return strict.runAroundClash(ctx, f, hurried) }
 	return t.runAgain(f, first, run, func(second *facts.Record) *facts.Record {
 		if judge.GaveUpInOutage(t.model, second) {

@@ -191,7 +191,7 @@ var cases = []testCase{
 	{file: "dual-write/send-in-web", verdict: verify.Undecided, says: "Add expect", faults: []string{"disconnected: undecided failed=3", "bad-address: pass failed=1"}},
 	{file: "dual-write/retry-gap", verdict: verify.Pass, faults: []string{"disconnected: pass", "killed-after-step: pass" + excused}},
 	{file: "dual-write/ack-first", verdict: verify.Fail, says: "and final dot: the order exists", faults: []string{"killed-after-step: fail lost=1" + excused}},
-	{file: "dual-write/workload", verdict: verify.Fail, says: "killed after Redis RPOP", faults: []string{"killed-after-step: fail lost=1" + excused}},
+	{file: "dual-write/workload", verdict: verify.Fail, says: "killed between Redis RPOP and Redis SET", faults: []string{"killed-after-step: fail lost=1" + excused}},
 	{file: "dual-write/workload", fixed: true, verdict: verify.Pass, says: "the gap between an order and its email", faults: []string{"killed-after-step: pass" + excused}},
 	{file: "reads-placed-before-commit", verdict: verify.Undecided, says: "SELECT accounts", faults: []string{"step-fails: undecided" + excused}},
 	{file: "providers", verdict: verify.Fail, says: "twilio: attempts affected", faults: []string{`error-after-storing: fail avoidable=1 unavoidable=2`}},
