@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/internal/committed"
 )
 
 func readFile(t *testing.T, path string) string {
@@ -19,19 +21,25 @@ func readFile(t *testing.T, path string) string {
 	return string(body)
 }
 
+// publishedResult returns the path of the published JSON, whatever "make bench" has measured here since.
+func publishedResult(t *testing.T) string {
+	t.Helper()
+	return committed.Copy(t, "docs/benchmarks/m06-notification.json")
+}
+
 // TestPublishedResultIsRenderedAgain: the saved result of the published document
 // still gives that document, with all of its sections.
 func TestPublishedResultIsRenderedAgain(t *testing.T) {
 	t.Parallel()
-	r, err := Read("../docs/benchmarks/m06-notification.json")
+	r, err := Read(publishedResult(t))
 	require.NoError(t, err)
 	dir := t.TempDir()
 	out := filepath.Join(dir, "m06-notification.md")
 	require.NoError(t, WriteDocument(r, out))
 	for _, ending := range []string{".md", ".svg", "-details.md", "-details.svg"} {
 		text := readFile(t, filepath.Join(dir, "m06-notification"+ending))
-		require.Equal(t, text, readFile(t, "../docs/benchmarks/m06-notification"+ending),
-			"run: mailproof bench --render docs/benchmarks/m06-notification.json")
+		require.Equal(t, text, committed.Text(t, "docs/benchmarks/m06-notification"+ending),
+			"run: mailproof bench --render docs/benchmarks/m06-notification.json && git add docs/benchmarks")
 		require.NotRegexp(t, "[Nn]ot measured|is incomplete|NaN|%!|<no value>", text)
 	}
 	for _, row := range r.requiredRows() {
@@ -40,7 +48,7 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 	}
 
 	require.NoError(t, r.Save(filepath.Join(dir, "again.json")))
-	savedAlike := readFile(t, filepath.Join(dir, "again.json")) == readFile(t, "../docs/benchmarks/m06-notification.json")
+	savedAlike := readFile(t, filepath.Join(dir, "again.json")) == committed.Text(t, "docs/benchmarks/m06-notification.json")
 	require.True(t, savedAlike, "the published JSON is not in the form that Save writes")
 	again, err := Read(filepath.Join(dir, "again.json"))
 	require.NoError(t, err)
@@ -49,15 +57,15 @@ func TestPublishedResultIsRenderedAgain(t *testing.T) {
 
 func TestTheReadmeQuotesThePublishedLatency(t *testing.T) {
 	t.Parallel()
-	r, err := Read("../docs/benchmarks/m06-notification.json")
+	r, err := Read(publishedResult(t))
 	require.NoError(t, err)
 	p95 := cmp.Or(r.requiredRun, r).backlog().tickets(shippedLayout).Pooled().P95().Median
-	require.Regexp(t, fmt.Sprintf(`\b%.0f ms\b`, p95), readFile(t, "../README.md"), "copy the figure into README.md")
+	require.Regexp(t, fmt.Sprintf(`\b%.0f ms\b`, p95), committed.Text(t, "README.md"), "copy the figure into README.md, and git add it")
 }
 
 func TestTheReadmeQuotesThePublishedKills(t *testing.T) {
 	t.Parallel()
-	r, err := Read("../docs/benchmarks/m06-notification.json")
+	r, err := Read(publishedResult(t))
 	require.NoError(t, err)
 	byPolicy := map[string]killedRow{}
 	for _, row := range r.Peer.killedRows() {
@@ -70,7 +78,7 @@ func TestTheReadmeQuotesThePublishedKills(t *testing.T) {
 		}
 		return number(s.Min) + " to " + number(s.Max)
 	}
-	readme := readFile(t, "../README.md")
+	readme := committed.Text(t, "README.md")
 	for _, phrase := range []string{
 		fmt.Sprintf("Each sender ran [%d campaign", byPolicy[""].Campaigns),
 		fmt.Sprintf("River sent %s duplicates", span(byPolicy[""].Duplicates)),
@@ -78,14 +86,14 @@ func TestTheReadmeQuotesThePublishedKills(t *testing.T) {
 		fmt.Sprintf("left %s undelivered", span(byPolicy["at-most-once"].Undelivered)),
 	} {
 		if !strings.Contains(readme, phrase) {
-			t.Errorf("README.md must say %q", phrase)
+			t.Errorf("the README.md that git has must say %q", phrase)
 		}
 	}
 }
 
 func TestOptionalSectionsLeaveNoHoles(t *testing.T) {
 	t.Parallel()
-	r, err := Read("../docs/benchmarks/m06-notification.json")
+	r, err := Read(publishedResult(t))
 	require.NoError(t, err)
 	for _, name := range append([]string{recovery}, optional...) {
 		r.take(name, &Result{})
@@ -121,7 +129,7 @@ func TestResultOfAnotherVersionIsRejected(t *testing.T) {
 
 func TestARunOfSomeSectionsKnowsWhichItDiscards(t *testing.T) {
 	t.Parallel()
-	const published = "../docs/benchmarks/m06-notification.md"
+	published := strings.TrimSuffix(publishedResult(t), ".json") + ".md"
 	dropped := func(cfg Config) []string { return (&runner{cfg: cfg}).droppedSections() }
 	hops := []string{"hops"}
 	require.Contains(t, dropped(Config{Out: published, Only: hops}), "burst")

@@ -24,7 +24,7 @@ func TestSharesUnderALimitComeFromTheLedger(t *testing.T) {
 
 func TestMergeReplacesOnlyWhatWasMeasured(t *testing.T) {
 	t.Parallel()
-	earlier, err := Read("../docs/benchmarks/m06-notification.json")
+	earlier, err := Read(publishedResult(t))
 	require.NoError(t, err)
 	limited := &Limited{PerSecond: 14, Tickets: Repeats{samplesOf(700)}, UsedPercent: []float64{91}, ThrottledPercent: []float64{2}}
 	merged := earlier.merged(&Result{

@@ -87,7 +87,7 @@ type replay struct {
 
 func (p replay) into(t *testing.T, out string) error {
 	t.Helper()
-	published, err := Read("../docs/benchmarks/m06-notification.json")
+	published, err := Read(publishedResult(t))
 	require.NoError(t, err)
 	published.Dead.Latency = samplesOf(p.deadMillis)
 	r := &runner{cfg: p.cfg, size: fullSize, result: &Result{Run: RunInfo{Revision: p.revision}, Machine: published.Machine}}

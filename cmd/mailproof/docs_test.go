@@ -17,14 +17,22 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"mailproof/harness/mutants"
+	"mailproof/internal/committed"
 	"mailproof/scenarios"
 )
 
 const repository = "../.."
 
-// read returns a file of the repository.
+// measuredPage matches the files that a target of the Makefile rewrites with the user's own results.
+var measuredPage = regexp.MustCompile(`^docs/(results|benchmarks/m06-notification(-details)?|harness/crash-table|test/engines|` +
+	`contributing/statement-plans|fakes/smtp-clients|fakes/sdks)\.(md|json|svg)$`)
+
+// read returns a file of the repository, and a measured page as git has it.
 func read(t *testing.T, name string) string {
 	t.Helper()
+	if measuredPage.MatchString(name) {
+		return committed.Text(t, name)
+	}
 	body, err := os.ReadFile(filepath.Join(repository, name))
 	require.NoError(t, err)
 	return string(body)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -9,14 +8,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-func repositoryFile(t *testing.T, name string) string {
-	t.Helper()
-	body, err := os.ReadFile("../../../" + name)
-	require.NoError(t, err)
-	return string(body)
-}
+	"mailproof/internal/committed"
+)
 
 // tableRow has the cells of a Markdown table's row, by their headings.
 type tableRow map[string]string
@@ -56,9 +50,9 @@ func (r tableRow) allArrivedOnce(t *testing.T, count string) bool {
 // One paragraph of the README has the policy, the count of emails and the p95 of one run that has passed.
 func TestTheReadmeQuotesARecordedRunOfTheCombinedTest(t *testing.T) {
 	t.Parallel()
-	runs := firstTable(repositoryFile(t, "docs/results.md"))
+	runs := firstTable(committed.Text(t, "docs/results.md"))
 	counts := regexp.MustCompile(`\b\d+,\d{3}\b`)
-	for paragraph := range strings.SplitSeq(repositoryFile(t, "README.md"), "\n\n") {
+	for paragraph := range strings.SplitSeq(committed.Text(t, "README.md"), "\n\n") {
 		for _, run := range runs {
 			hasP95 := regexp.MustCompile(`[ *]` + regexp.QuoteMeta(run["tickets' p95"])).MatchString(paragraph)
 			hasCount := slices.ContainsFunc(counts.FindAllString(paragraph, -1), func(count string) bool {
@@ -69,5 +63,5 @@ func TestTheReadmeQuotesARecordedRunOfTheCombinedTest(t *testing.T) {
 			}
 		}
 	}
-	t.Errorf("copy the policy, the count of emails and the p95 of one of these runs into README.md: %v", runs)
+	t.Errorf("copy the policy, the count of emails and the p95 of one of these runs into README.md, and git add it: %v", runs)
 }
