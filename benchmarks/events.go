@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/targets"
 )
 
 const (
@@ -63,7 +64,7 @@ func bookingEvent(kind string) func(string) map[string]any {
 func reminderEvent(booking string) map[string]any {
 	return map[string]any{"event_type": "NotificationRequested", "version": 1, "notification": map[string]any{
 		"key": "reminder:" + booking, "booking_id": booking, "to": booking + "@customers.test", "send_after": time.Now().AddDate(0, 0, 7),
-		"template": "code", "data": map[string]any{"name": "Anna", "code": "481516"},
+		"template": targets.CodeTemplate, "data": map[string]any{"name": "Anna", "code": "481516"},
 	}}
 }
 

@@ -25,6 +25,9 @@ func (s Summary) Conclusion() []string {
 		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+s.Search.Line()+".")
 		sentences = append(sentences, s.Search.notTried()...)
 	}
+	if note := s.UserTemplatesNote(); note != "" {
+		sentences = append(sentences, note)
+	}
 	return sentences
 }
 

@@ -109,6 +109,8 @@ type Scenario struct {
 	Machine string `json:"machine,omitempty"`
 	// Schedule is the file in Dir that the variant ran, "" if it ran none.
 	Schedule string `json:"schedule,omitempty"`
+	// UserTemplates name the templates whose wording the harness has no model of.
+	UserTemplates []string `json:"user_templates,omitempty"`
 	// Warnings name the faults of a user's schedule that did not meet what the file says. They change no verdict.
 	Warnings []string `json:"warnings,omitempty"`
 	// First is the run beside other variants that had no verdict. This one then ran alone.

@@ -180,7 +180,9 @@ func TestDocsShowAScheduleThatCanRun(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/harness/write-a-scenario.md")
 	require.NoError(t, err)
-	examples := regexp.MustCompile("(?s)```jsonc?\n(.*?)```").FindAllSubmatch(page, -1)
+	yourEmails, err := os.ReadFile("../docs/harness/your-emails.md")
+	require.NoError(t, err)
+	examples := regexp.MustCompile("(?s)```jsonc?\n(.*?)```").FindAllSubmatch(append(page, yourEmails...), -1)
 	require.NotEmpty(t, examples)
 	for _, example := range examples {
 		schedule, err := parseSchedule("docs/harness/write-a-scenario.md", example[1])

@@ -18,6 +18,8 @@ type Notification struct {
 	Key string   `json:"key"`
 	To  string   `json:"to"` // of its own: an address, or for an SMS a number
 	At  Duration `json:"at"`
+	// UserMessage is zero for a template of the harness.
+	targets.UserMessage
 
 	SMS    bool `json:"sms,omitempty"`
 	Urgent bool `json:"urgent,omitempty"`
@@ -49,6 +51,7 @@ func (n Notification) String() string {
 		has   bool
 		words string
 	}{
+		{n.Template != "", "with the template " + n.Template},
 		{n.Urgent, "urgent"},
 		{n.SendAfter > 0, "due " + n.SendAfter.D().String() + " later"},
 		{n.Expires > 0, "valid for " + n.Expires.D().String()},
@@ -96,7 +99,7 @@ func (n Notification) problem() error {
 	case (n.Kafka || n.Overtaken || n.Late || n.Expires > 0) && slices.ContainsFunc(n.Then, func(s Step) bool { return s.Do == Mistake }):
 		return errors.New("a mistake has one right answer only after a request by HTTP that does not expire and was not overtaken")
 	}
-	return nil
+	return n.messageProblem()
 }
 
 // notifier is a target that other services can ask for messages, and whose customers can have SMS.
@@ -121,7 +124,7 @@ func (n Notification) asked(booking string) targets.Notification {
 	if n.Late {
 		terms.ExpiresAt = now.Add(-time.Minute)
 	}
-	return targets.Notification{Key: n.Key, To: n.To, Terms: terms, Booking: booking, Attachment: n.Attachment, OneBatch: n.OneBatch}
+	return targets.Notification{Key: n.Key, To: n.To, Terms: terms, Booking: booking, Attachment: n.Attachment, OneBatch: n.OneBatch, UserMessage: n.UserMessage}
 }
 
 // notify makes the calls of one notification, until one has no answer. booking is "" unless it is a reminder.

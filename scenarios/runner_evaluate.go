@@ -72,6 +72,7 @@ func Evaluate(dir string) (reports.Scenario, error) {
 	}
 	result.Name, result.Policy, result.Seed = h.Meta.Scenario, cmp.Or(h.Meta.Params[paramVariant], h.Meta.Policy), h.Meta.Seed
 	result.Title = h.Meta.Params[paramTitle]
+	result.UserTemplates = h.Meta.UserTemplates.Names
 	if result.Name == ownSchedule {
 		result.Warnings = append(found.Warnings, lateFaultWarnings(e)...)
 	}

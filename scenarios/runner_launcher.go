@@ -63,17 +63,18 @@ type InfraConfig struct {
 
 // InfraLauncher runs variants on real infrastructure that is started once.
 type InfraLauncher struct {
-	stack    infra.Stack
-	binaries targets.Binaries
-	system   string // SHA-256 of the binaries
-	building sync.Mutex
-	special  map[string]targets.Binaries // built when first asked for
-	overlay  string
-	binDir   string // of binaries built for this run; "" when they lay beside the program
-	env      map[string]string
-	opened   *atomic.Int64 // variants so far, for their names; they may be opened in parallel
-	watched  *atomic.Int32 // variants that run now
-	borrowed bool          // the servers belong to another launcher
+	stack     infra.Stack
+	binaries  targets.Binaries
+	system    string // SHA-256 of the binaries
+	building  sync.Mutex
+	special   map[string]targets.Binaries // built when first asked for
+	overlay   string
+	binDir    string // of binaries built for this run; "" when they lay beside the program
+	env       map[string]string
+	templates map[string]targets.UserTemplates // by their variable
+	opened    *atomic.Int64                    // variants so far, for their names; they may be opened in parallel
+	watched   *atomic.Int32                    // variants that run now
+	borrowed  bool                             // the servers belong to another launcher
 }
 
 var _ Launcher = (*InfraLauncher)(nil)
@@ -87,6 +88,9 @@ func StartInfra(ctx context.Context, cfg InfraConfig) (*InfraLauncher, error) {
 		return nil, err
 	}
 	launcher := newLauncher(cfg)
+	if err := launcher.takeTemplates(); err != nil {
+		return nil, err
+	}
 	both, bothCtx := errgroup.WithContext(ctx)
 	both.Go(func() error {
 		if err := launcher.findBinaries(bothCtx, cfg); err != nil {
@@ -123,6 +127,9 @@ func newLauncher(cfg InfraConfig) *InfraLauncher {
 // the servers of l. Stopping it leaves the servers running.
 func (l *InfraLauncher) WithSystem(ctx context.Context, cfg InfraConfig) (*InfraLauncher, error) {
 	v := newLauncher(cfg)
+	if err := v.takeTemplates(); err != nil {
+		return nil, err
+	}
 	v.stack, v.opened, v.watched, v.borrowed = l.stack, l.opened, l.watched, true
 	var err error
 	if !cfg.Monolith {
@@ -344,6 +351,7 @@ func (l *InfraLauncher) configure(c *variantInfra, name string, binaries targets
 		NotifydCount:   spec.System.MailServices, BookingdCount: spec.System.BookingServices,
 		CrashPoints: spec.System.CrashPoints, Clocks: spec.System.Clocks, Env: l.envOf(spec.System), Record: spec.Record, Release: spec.Variant.Release,
 		WatchReadiness: spec.System.WatchReadiness, AddrOf: c.proxies.AddrOf, OwnTemplates: spec.System.OwnTemplates, WakeUps: spec.System.WakeUps,
+		UserTemplates: userTemplates(spec.System, l), FallbackLocale: l.fallbackLocale(spec.System),
 	}
 	if spec.Variant.defaultPolicies {
 		cfg.Policy = ""

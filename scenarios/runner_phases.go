@@ -209,6 +209,10 @@ func (x *variantRun) meta() *evidence.Meta {
 		meta.Params[evidence.ParamRequiresGeneration] = "true"
 		meta.Params[evidence.ParamAwaitsKafka] = "true"
 	}
+	meta.UserTemplates = userTemplates(s.System, x.runner.Launcher).UserTemplates
+	if len(x.plan.Notifications) > 0 && len(x.plan.Baseline)+len(x.plan.DuringFaults) == 0 {
+		meta.Params[evidence.ParamOnlyNotifications] = "true"
+	}
 	if s.System.SMS {
 		meta.Params[evidence.ParamSMSPolicy] = x.variant.smsPolicy()
 	}

@@ -227,7 +227,7 @@ func (f chaosFlags) validate() error {
 			return fmt.Errorf("--env %q is not NAME=value", e)
 		}
 	}
-	return nil
+	return scenarios.CheckTemplates(f.env, nil)
 }
 
 func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) error {

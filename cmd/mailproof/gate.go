@@ -145,6 +145,9 @@ func decision(out io.Writer, dir string, sum reports.Summary, files string) erro
 	t := terminal(out)
 	fmt.Fprint(out, "\n", t.assertions(sum))
 	reports.GateLines(out, dir, g, t.colours)
+	if note := sum.UserTemplatesNote(); note != "" {
+		fmt.Fprintf(out, "\n%s\n", t.fit(note))
+	}
 	only := ""
 	if len(g.Only) > 0 {
 		only = ", the others were not decided"

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -37,7 +38,7 @@ func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers strin
 	if err != nil {
 		return usage(err)
 	}
-	if err := schedule.CheckMemory(); err != nil {
+	if err := cmp.Or(schedule.CheckMemory(), scenarios.CheckTemplates(f.env, schedule.Notifications)); err != nil {
 		return usage(fmt.Errorf("schedule %s: %w", f.schedule, err))
 	}
 	again := typed("--schedule", shellWord(f.schedule), "--overlay", f.overlay, "--env", f.env)

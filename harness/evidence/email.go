@@ -18,6 +18,14 @@ type Email struct {
 	// HTML is the text of each block, in order. The language comes first, as "lang=en". A link is
 	// "[address]" and its text.
 	HTML []string `json:"html"`
+
+	// Template is the name of its template. If that is one of [Meta.UserTemplates], the subject, Content-Type,
+	// Parts, Text and HTML do not apply.
+	Template string `json:"template,omitempty"`
+	// Values are what the request gives to the template.
+	Values []string `json:"values,omitempty"`
+	// Files has the [FileSum] of each attachment that a request for a user's template has.
+	Files []string `json:"files,omitempty"`
 }
 
 // What differs between the emails of one [Email].

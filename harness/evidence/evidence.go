@@ -71,6 +71,8 @@ type Meta struct {
 	Invariants  []string        `json:"invariants"` // names of the checkers that evaluate it
 	// Params are further settings that checks read, by name.
 	Params map[string]string `json:"params,omitempty"`
+	// UserTemplates is zero if all templates are the built-in ones and the harness's.
+	UserTemplates UserTemplates `json:"user_templates,omitzero"`
 
 	// At is the record's T, the instant of Wall. Filled in by [FromRecords].
 	At int64 `json:"-"`
@@ -100,6 +102,8 @@ const (
 	// contents. "booking" means the booking's id, or the recipient of a marketing email. The
 	// default is nothing.
 	ParamSubject = "subject_names"
+	// ParamOnlyNotifications is set if the run planned notifications, and no customer.
+	ParamOnlyNotifications = "only_notifications"
 	// ParamSystem names the system under test, whose tables the checks read; default
 	// mailproof's own of bookingd and notifyd.
 	ParamSystem = "system"

@@ -62,5 +62,10 @@ const TransportSMS = "twilio"
 
 // AttachmentPart describes an attachment among [Attempt.Parts]. An email with attachments lists no other parts.
 func AttachmentPart(name, mediaType string, data []byte) string {
-	return fmt.Sprintf("attachment %q, %s, %d bytes, SHA-256 %x", name, mediaType, len(data), sha256.Sum256(data))
+	return fmt.Sprintf("attachment %q, %s, %s", name, mediaType, FileSum(data))
+}
+
+// FileSum identifies the content of a file. An [AttachmentPart] ends with it.
+func FileSum(data []byte) string {
+	return fmt.Sprintf("%d bytes, SHA-256 %x", len(data), sha256.Sum256(data))
 }

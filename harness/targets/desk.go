@@ -92,7 +92,7 @@ func (d Desk) Envelope(subject string) evidence.Email { return envelope(d.from, 
 
 // Offer is the email of the template offer.
 func (d Desk) Offer(name, locale, headline, text, link string) evidence.Email {
-	return offer(d.smtp(), evidence.TheSignature, offerData{Name: name, Locale: locale, Headline: headline, Text: text, Link: link})
+	return offer(d.smtp(), evidence.TheSignature, offerData{Name: name, Locale: localeShown(locale, d.p.cfg.FallbackLocale), Headline: headline, Text: text, Link: link})
 }
 
 // Ticket returns the email of a booking, and the fields that its customer has entered for it.
@@ -100,7 +100,7 @@ func (d Desk) Ticket(booking string) (email *evidence.Email, fields map[string]a
 	fields = requestOf(booking, "")
 	delete(fields, "recipient")
 	delete(fields, futureField)
-	return ticket(d.from, d.smtp(), booking), fields
+	return ticket(d.from, d.smtp(), booking, d.p.cfg.FallbackLocale), fields
 }
 
 func (d Desk) smtp() bool { return d.p.cfg.ResendURL == "" }

@@ -12,6 +12,9 @@ import (
 // This file says which email a request asks for. It must not use package mail or its templates: a
 // defect there would then be expected. Whoever changes the wording of an email changes it here too.
 
+// ticketTemplate is the name of the ticket's template.
+const ticketTemplate = "ticket-confirmed"
+
 // wording is that of one language.
 type wording struct {
 	language, hello                                     string
@@ -37,6 +40,15 @@ func wordingOf(locale string) wording {
 		seeHere:  "See it here", whyYouGetThis: "You get this mail because you subscribed to our offers.",
 		toUnsubscribe: "To end it", unsubscribes: "Unsubscribe",
 	}
+}
+
+// localeShown returns the locale in which a built-in template is sent: the user may have set another fallback than English.
+func localeShown(locale, fallback string) string {
+	language, _, _ := strings.Cut(strings.ReplaceAll(strings.ToLower(shown(locale)), "_", "-"), "-")
+	if language == "en" || language == "vi" {
+		return locale
+	}
+	return fallback
 }
 
 func (w wording) greeting(name string) string {
@@ -74,24 +86,31 @@ func (w wording) details(e entered) [][2]string {
 	return slices.DeleteFunc(all, func(line [2]string) bool { return line[1] == "" })
 }
 
+// values are all that the template of a booking's ticket gets.
+func (e entered) values(booking string) []string {
+	return []string{booking, inOneLine(e.name), inOneLine(e.event), strings.Join(e.seats, " "), e.amount, e.currency}
+}
+
 // Ticket returns the email that the customer of a booking must get.
 func (p *Pipeline) Ticket(booking string) *evidence.Email {
-	return ticket("tickets@example.test", p.cfg.ResendURL == "", booking)
+	return ticket("tickets@example.test", p.cfg.ResendURL == "", booking, p.cfg.FallbackLocale)
 }
 
 // Ticket returns the email that the customer of an order must get.
 func (m *Monolith) Ticket(order string) *evidence.Email {
-	return ticket("orders@example.test", m.p.cfg.ResendURL == "", order)
+	return ticket("orders@example.test", m.p.cfg.ResendURL == "", order, m.p.cfg.FallbackLocale)
 }
 
-func ticket(from string, smtp bool, booking string) *evidence.Email {
+func ticket(from string, smtp bool, booking, fallback string) *evidence.Email {
 	e := enteredFor(booking)
-	w := wordingOf(e.locale)
+	w := wordingOf(localeShown(e.locale, fallback))
 	subject, confirmed := w.title, w.beforeID+booking+w.afterID
 	if e.event != "" {
 		subject = w.beforeEvent + shown(e.event) + w.afterEvent
 	}
 	m := envelope(from, smtp, e.name, shown(subject))
+	m.Template = ticketTemplate
+	m.Values = e.values(booking)
 	m.Text, m.HTML = w.greeting(e.name)+"\n\n"+confirmed+"\n", []string{"lang=" + w.language, w.title, w.greeting(e.name), confirmed}
 	for _, line := range w.details(e) {
 		m.Text, m.HTML = m.Text+"\n"+line[0]+": "+line[1], append(m.HTML, line[0], line[1])
@@ -107,6 +126,7 @@ func (p *Pipeline) Offers(campaign string) (all []evidence.Email) {
 		signature = evidence.AnySignature
 	}
 	for _, d := range p.offers(campaign) {
+		d.Locale = localeShown(d.Locale, p.cfg.FallbackLocale)
 		all = append(all, offer(p.cfg.ResendURL == "", signature, d))
 	}
 	return all
@@ -116,6 +136,8 @@ func offer(smtp bool, signature string, d offerData) evidence.Email {
 	unsubscribe := "https://example.test/unsubscribe?key=" + evidence.TheKeyInURL + signature
 	w, m := wordingOf(d.Locale), envelope("tickets@example.test", smtp, d.Name, d.Headline)
 	m.Headers["List-Unsubscribe"], m.Headers["List-Unsubscribe-Post"] = "<"+unsubscribe+">", "List-Unsubscribe=One-Click"
+	m.Template = offerTemplate
+	m.Values = []string{inOneLine(d.Name), inOneLine(d.Headline), inOneLine(d.Text), d.Link}
 	blocks := []string{w.greeting(d.Name)}
 	m.HTML = []string{"lang=" + w.language, d.Headline, d.Headline, w.greeting(d.Name)}
 	afterEmpty := true

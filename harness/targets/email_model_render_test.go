@@ -45,7 +45,7 @@ func TestModelOfTicketsAgreesWithTheRenderer(t *testing.T) {
 		booking := fmt.Sprint("b", i)
 		e := enteredFor(booking)
 		unseen = slices.DeleteFunc(unseen, func(text string) bool { return strings.TrimPrefix(e.name, booking+" ") == text })
-		requireModel(t, *ticket("tickets@example.test", true, booking), mail.Rendering{
+		requireModel(t, *ticket("tickets@example.test", true, booking, ""), mail.Rendering{
 			Template: contract.TemplateTicketConfirmed, BookingID: booking,
 			Data: contract.EventData{Name: e.name, Locale: e.locale, Event: e.event, Seats: e.seats, Amount: e.amount, Currency: e.currency},
 		})
@@ -64,7 +64,7 @@ func TestOrdersFitTheirTickets(t *testing.T) {
 		require.NoError(t, mail.CheckTicket(data))
 		if data.Name != e.name || data.Event != e.event {
 			shortened++
-			requireModel(t, *ticket("tickets@example.test", true, id), mail.Rendering{Template: contract.TemplateTicketConfirmed, BookingID: id, Data: data})
+			requireModel(t, *ticket("tickets@example.test", true, id, ""), mail.Rendering{Template: contract.TemplateTicketConfirmed, BookingID: id, Data: data})
 		}
 	}
 	require.Positive(t, shortened)

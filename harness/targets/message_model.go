@@ -8,16 +8,16 @@ import (
 
 // As email_model.go, for SMS and for the messages of the folder templates.
 
-func smsOf(text string) *evidence.Email {
-	return &evidence.Email{Headers: map[string]string{"From": smsSender}, Text: text}
+func smsOf(template, text string, values ...string) *evidence.Email {
+	return &evidence.Email{Headers: map[string]string{"From": smsSender}, Text: text, Template: evidence.SMSTemplate(template), Values: values}
 }
 
 // smsSeats is how many bytes the seats of an SMS may take, each with its separator.
 const smsSeats = 300
 
-func ticketSMS(booking string) *evidence.Email {
+func ticketSMS(booking, fallback string) *evidence.Email {
 	e := enteredFor(booking)
-	w := wordingOf(e.locale)
+	w := wordingOf(localeShown(e.locale, fallback))
 	size := 0
 	for i, seat := range e.seats {
 		if size += len(shown(seat) + ", "); size > smsSeats {
@@ -32,22 +32,27 @@ func ticketSMS(booking string) *evidence.Email {
 	for _, line := range w.details(e) {
 		lines = append(lines, line[0]+": "+line[1])
 	}
-	return smsOf(strings.Join(lines, "\n"))
+	return smsOf(ticketTemplate, strings.Join(lines, "\n"), enteredFor(booking).values(booking)...)
 }
 
 // notification returns the email or SMS that the recipient must get. The Vietnamese email has no HTML.
 func (p *Pipeline) notification(n Notification) *evidence.Email {
+	if n.Template != "" {
+		return p.userMessage(n)
+	}
 	name, code, locale := n.fields()
-	w := wordingOf(locale)
+	w := wordingOf(localeShown(locale, p.cfg.FallbackLocale))
 	subject, yours := "Code "+code+" for "+name, "your code is "+code+"."
 	if w.language == "vi" {
 		subject, yours = "Mã "+code+" cho "+name, "mã của bạn là "+code+"."
 	}
 	if n.Terms.SMS {
-		return smsOf(name + ": " + yours)
+		return smsOf(CodeTemplate, name+": "+yours, name, code)
 	}
 	smtp := p.cfg.ResendURL == ""
 	m := envelope("tickets@example.test", smtp, "", subject)
+	m.Template = CodeTemplate
+	m.Values = []string{name, code}
 	m.Text, m.HTML = w.greeting(name)+"\n\n"+yours+"\n", []string{"lang=en", w.greeting(name), yours}
 	kind := "multipart/alternative"
 	if w.language == "vi" {

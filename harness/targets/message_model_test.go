@@ -51,7 +51,7 @@ func requireNotifications(
 		name, code, locale := n.fields()
 		data, err := json.Marshal(map[string]string{"name": name, "code": code})
 		require.NoError(t, err)
-		in := mail.Rendering{Template: "code", DedupeKey: n.DedupeKey(), To: n.To, Locale: locale, Fields: contract.Fields(data), Date: time.Now()}
+		in := mail.Rendering{Template: CodeTemplate, DedupeKey: n.DedupeKey(), To: n.To, Locale: locale, Fields: contract.Fields(data), Date: time.Now()}
 		if file, content := n.file(); n.Attachment > 0 {
 			in.Attachments = []contract.Attachment{{Filename: file, ContentType: pdf, Content: content}}
 		}

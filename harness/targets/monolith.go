@@ -72,7 +72,7 @@ func (p *Pipeline) monolithdEnv() map[string]string {
 		env["MONOLITHD_POLICY"] = p.cfg.Policy
 	}
 	p.cfg.setRetries(env, "MONOLITHD_")
-	if p.cfg.OwnTemplates {
+	if p.cfg.hasTemplates() {
 		env["MONOLITHD_TEMPLATES"] = p.cfg.templateDir()
 	}
 	if p.cfg.ProviderLog != "" {

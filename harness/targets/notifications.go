@@ -13,12 +13,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"mailproof/harness/evidence"
 )
 
-// Notification is a message that another service asks for. Its key decides what it says.
+// Notification is a message that another service asks for. Its key decides what it says, unless it
+// names a template of the user.
 type Notification struct {
 	Key, To string
 	Terms   evidence.Terms
@@ -28,6 +30,7 @@ type Notification struct {
 	Attachment int
 	// OneBatch writes its cancellation, or that of its booking, into the Kafka batch of its request.
 	OneBatch bool
+	UserMessage
 }
 
 // DedupeKey is the key of its row.
@@ -38,18 +41,20 @@ var ownTemplates embed.FS
 
 // writeTemplates makes the folder for NOTIFYD_TEMPLATES.
 func (c PipelineConfig) writeTemplates() error {
-	if !c.OwnTemplates {
+	if !c.hasTemplates() {
 		return nil
 	}
 	files, err := fs.Sub(ownTemplates, "templates")
 	if err == nil {
-		err = errors.Join(os.RemoveAll(c.templateDir()), os.CopyFS(c.templateDir(), files))
+		err = errors.Join(os.RemoveAll(c.templateDir()), os.CopyFS(c.templateDir(), files), c.UserTemplates.writeTo(c.templateDir()))
 	}
 	if err != nil {
 		return fmt.Errorf("pipeline: templates: %w", err)
 	}
 	return nil
 }
+
+func (c PipelineConfig) hasTemplates() bool { return c.OwnTemplates || len(c.UserTemplates.Names) > 0 }
 
 func (c PipelineConfig) templateDir() string { return filepath.Join(c.LogDir, "templates") }
 
@@ -71,22 +76,39 @@ func (n Notification) file() (name string, data []byte) {
 
 const pdf = "application/pdf"
 
+// attachments are the user's files, and the generated one.
+func (n Notification) attachments() []Attachment {
+	if n.Attachment == 0 {
+		return n.Attachments
+	}
+	name, content := n.file()
+	return append(slices.Clone(n.Attachments), Attachment{Filename: name, Content: content, ContentType: pdf})
+}
+
 func (n Notification) request() map[string]any {
-	name, code, locale := n.fields()
-	r := map[string]any{"key": n.Key, "to": n.To, "template": "code", "data": map[string]string{"name": name, "code": code}}
+	r := map[string]any{"key": n.Key, "to": n.To}
 	set := func(field string, value any, present bool) {
 		if present {
 			r[field] = value
 		}
 	}
-	file, content := n.file()
-	set("locale", locale, locale != "")
+	if n.Template == "" {
+		name, code, locale := n.fields()
+		r["template"] = CodeTemplate
+		r["data"] = map[string]string{"name": name, "code": code}
+		set("locale", locale, locale != "")
+	} else {
+		r["template"] = n.Template
+		set("data", n.Data, n.Data != nil)
+		set("locale", n.Locale, n.Locale != "")
+	}
+	files := n.attachments()
 	set("channel", "SMS", n.Terms.SMS)
 	set("urgent", true, n.Terms.Urgent)
 	set("send_after", n.Terms.SendAfter, !n.Terms.SendAfter.IsZero())
 	set("expires_at", n.Terms.ExpiresAt, !n.Terms.ExpiresAt.IsZero())
 	set("booking_id", n.Booking, n.Booking != "")
-	set("attachments", []map[string]any{{"filename": file, "content_type": pdf, "content": content}}, n.Attachment > 0)
+	set("attachments", files, len(files) > 0)
 	return r
 }
 
@@ -165,6 +187,9 @@ func (p *Pipeline) NotifyWrongly(ctx context.Context, o *evidence.Op, n Notifica
 		{mistake{"urgent", !n.Terms.Urgent, ""}, http.StatusConflict},
 		{mistake{"template", "no-such-template", "no-such-template"}, http.StatusBadRequest},
 		{mistake{"data", map[string]string{"name": name}, "code"}, http.StatusBadRequest},
+	}
+	if n.Template != "" { // only the user knows what data is wrong for it
+		all = all[1:3]
 	}
 	m, request := all[drawOf(n.Key, "mistake")%len(all)], n.request()
 	if request[m.field] = m.value; m.status == http.StatusBadRequest {

@@ -64,7 +64,7 @@ func (p *Pipeline) AddSMS(o *evidence.Op) {
 	}
 	sms := evidence.Part{Key: o.Key + smsSuffix, Recipient: c.phone, Terms: evidence.Terms{SMS: true, Event: o.Key}}
 	if o.Email != nil {
-		sms.Email = ticketSMS(o.Booking)
+		sms.Email = ticketSMS(o.Booking, p.cfg.FallbackLocale)
 	}
 	if c.noEmail {
 		o.Key, o.Recipient, o.Email, o.Terms = sms.Key, sms.Recipient, sms.Email, sms.Terms

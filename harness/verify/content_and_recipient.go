@@ -12,12 +12,17 @@ import (
 
 var contentAndRecipient = rule{
 	name:      "content-and-recipient",
-	statement: "An email goes to the customer who booked, and its headers, text and HTML are what that request asks for. Its row names that booking.",
+	statement: "An email goes to the customer who booked, and its headers, text and HTML are what that request asks for. Its row names that booking. If its template is the user's, the wording is not compared: the email has the right headers and the requested attachments, and holds no value of another customer.",
 	check: func(e *Evidence, r *report) {
+		owners := e.ownersOfWords()
 		e.mails(func(m *Mail) {
 			o := m.request()
 			if o == nil {
 				return
+			}
+			usersWording := e.hasUserTemplate(o)
+			if usersWording {
+				checkAccepted(m, o, r)
 			}
 			for _, a := range m.Attempts {
 				r.looked(1)
@@ -27,12 +32,16 @@ var contentAndRecipient = rule{
 				case !m.sameChannel(a) && o.Email != nil:
 					r.breach(m.Key, "attempt %d went by %s, which is not the channel that was asked for", a.ID, a.Transport)
 				case o.Email != nil && m.SMS():
-					checkSMS(m, o.Email, a, r)
+					checkSMS(m, o.Email, a, usersWording, r)
 				case o.Email != nil:
 					e.checkWholeEmail(m, o, a, r)
 				default: // an earlier release, or a target that names only some words
 					checkSubject(e, m, o, a, r)
 					checkTexts(m, o, a, r)
+				}
+				if usersWording {
+					checkFiles(m, o, a, r)
+					checkNoForeignValue(m, o, a, owners, r)
 				}
 			}
 			for _, row := range m.Rows {
@@ -45,12 +54,12 @@ var contentAndRecipient = rule{
 	},
 }
 
-// checkSMS compares the sender and, of an SMS that was kept, the text.
-func checkSMS(m *Mail, want *evidence.Email, a *evidence.Attempt, r *report) {
+// checkSMS compares the sender and, of an SMS that was kept and whose wording is known, the text.
+func checkSMS(m *Mail, want *evidence.Email, a *evidence.Attempt, usersWording bool, r *report) {
 	switch from := want.Headers["From"]; {
 	case a.DotAt > 0 && a.Sender != from:
 		r.breach(m.Key, "the sender of attempt %d %s", a.ID, difference(a.Sender, from))
-	case len(a.Texts) > 0 && a.Texts[0] != want.Text:
+	case !usersWording && len(a.Texts) > 0 && a.Texts[0] != want.Text:
 		r.breach(m.Key, "the text of attempt %d %s", a.ID, difference(a.Texts[0], want.Text))
 	}
 }

@@ -51,6 +51,7 @@ func (e *Evidence) Evaluate(more ...Checker) Result {
 	res.Outcomes = e.Outcomes(func(m *Mail) bool { return m.Campaign == "" })
 	res.Marketing = e.Outcomes(func(m *Mail) bool { return m.Campaign != "" })
 	chosen, strangers := choose(h.Meta.Invariants, more)
+	chosen = e.withSubject(chosen)
 	res.Outcomes.CancelledButSent, res.Marketing.CancelledButSent = e.cancelledButSent(chosen)
 	for _, c := range chosen {
 		if c.Name() != wellFormedHistory.name {

@@ -18,7 +18,7 @@ var reportedStatusIsTrue = rule{
 	name:      "reported-status-is-true",
 	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), also after a replay. It covers the emails that an operator sent again.",
 	check: func(e *Evidence, r *report) {
-		if e.Final.Reported == nil {
+		if e.Final.Reported == nil && !e.withoutBookings() {
 			r.skip("the reported status was not recorded")
 			return
 		}

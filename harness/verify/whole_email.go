@@ -28,7 +28,11 @@ func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt,
 		return
 	}
 	signed := signature.FindString(decodedHeader(a, "List-Unsubscribe"))
+	usersWording := e.hasUserTemplate(o)
 	for _, p := range pairs(o.Email, a) {
+		if usersWording && p.ofTemplate {
+			continue
+		}
 		want := strings.ReplaceAll(p.want, evidence.TheRecipient, a.Recipient)
 		if strings.Contains(want, evidence.TheKey) || strings.Contains(want, evidence.TheKeyInURL) {
 			want = strings.NewReplacer(evidence.TheKey, m.Key, evidence.TheKeyInURL, url.QueryEscape(m.Key)).Replace(want)
@@ -47,20 +51,23 @@ func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt,
 var signature = regexp.MustCompile(`&sig=[0-9a-f]{32}`)
 
 // pair is one part of an email as it is, and as it should be.
-type pair struct{ what, got, want string }
+type pair struct {
+	what, got, want string
+	ofTemplate      bool // the template decides it
+}
 
 func pairs(want *evidence.Email, a *evidence.Attempt) []pair {
-	all := []pair{{"the sender", a.Sender, want.Headers["From"]}, {"the subject", a.Subject, want.Headers["Subject"]}}
+	all := []pair{{"the sender", a.Sender, want.Headers["From"], false}, {"the subject", a.Subject, want.Headers["Subject"], true}}
 	if len(a.Texts) != 2 {
 		return all
 	}
 	for _, name := range slices.Sorted(maps.Keys(want.Headers)) {
-		all = append(all, pair{"header " + name, decodedHeader(a, name), want.Headers[name]})
+		all = append(all, pair{"header " + name, decodedHeader(a, name), want.Headers[name], name == "Subject" || name == "Content-Type"})
 	}
 	return append(all,
-		pair{"the list of parts", strings.Join(a.Parts, ", "), strings.Join(want.Parts, ", ")},
-		pair{"the plain text", strings.ReplaceAll(a.Texts[0], "\r\n", "\n"), want.Text},
-		pair{"the HTML", strings.Join(blocksOf(a.Texts[1]), "\n"), strings.Join(want.HTML, "\n")})
+		pair{"the list of parts", strings.Join(a.Parts, ", "), strings.Join(want.Parts, ", "), true},
+		pair{"the plain text", strings.ReplaceAll(a.Texts[0], "\r\n", "\n"), want.Text, true},
+		pair{"the HTML", strings.Join(blocksOf(a.Texts[1]), "\n"), strings.Join(want.HTML, "\n"), true})
 }
 
 // decodedHeader returns a header in the form of [evidence.Email]. One that cannot be decoded stays as it is.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/targets"
 )
 
 // Of the lists that a marketer checks with a dry run, some are sent, and a few of those by the command.
@@ -95,13 +96,14 @@ func (l list) sent() wish {
 }
 
 // couponTemplate is a campaign's template with fields of its own.
-const couponTemplate = "coupon"
+const couponTemplate = targets.CouponTemplate
 
 // offers asks for the email of each reader.
 func (p *Person) offers(id, template string, sendAfter time.Time, readers []reader) (all []evidence.Op) {
 	for _, r := range readers {
 		email := p.Desk.Offer(r.name(), r.locale, r.headline, r.text, r.link)
 		if template == couponTemplate {
+			email.Template = couponTemplate
 			link := email.Headers["List-Unsubscribe"]
 			email.Headers["Subject"] = "A coupon for " + r.greeted
 			email.Text = "Your code is " + r.code + ".\n\n" + strings.Trim(link, "<>") + "\n"
@@ -129,7 +131,7 @@ func refusedLists() []refusedList {
 		{"email,to\nANN,ANN\n", "", "both hold addresses"},
 		{"email,name\nANN,Ann\n", "address_column=login", `no column "login"`},
 		{"email,name,NAME\nANN,Ann,Bob\n", "", "mean the same"},
-		{"email,code,Code\nANN,a,b\n", "template=coupon", "mean the same"},
+		{"email,code,Code\nANN,a,b\n", "template=" + couponTemplate, "mean the same"},
 		{"ANN\nemail,name\nANN,Ann\n", "", "above the header"},
 		{"Readers\n" + `{"to":"ANN"}`, "", "JSON follows"},
 		{"email,name\nANN,\"Ann\n", "", "not closed"},
@@ -148,7 +150,7 @@ func refusedLists() []refusedList {
 		{"[]\nANN", "", "after the end"},
 		{"ANN", "text=", "text"},
 		{"ANN", "encoding=klingon", "klingon"},
-		{"ANN", "template=code", "unknown template"},
+		{"ANN", "template=" + targets.CodeTemplate, "unknown template"},
 		{"ANN", "name=Zo%EB", "UTF-8"},
 		{"ANN", "fields=[1]", "fields"},
 		{"ANN", "expires_at=" + hour(-1), "in the past"},

@@ -2,6 +2,7 @@ package people
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -111,6 +112,8 @@ func (p *Person) sendAgain(ctx context.Context, m stored, email evidence.Email, 
 	if note != "" {
 		command = p.command(audited("send-again", m.key, "--note")...)
 		email.Text, email.HTML = note+"\n\n"+email.Text, slices.Insert(slices.Clone(email.HTML), noteAt(email), note)
+		// A user's template may have another language than the built-in one.
+		email.Values = slices.Concat(email.Values, slices.Sorted(maps.Values(resendNotes())))
 	}
 	p.expect(ctx, step{command.what, func(ctx context.Context) answer {
 		switch state, err := p.Desk.State(ctx, second); {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/targets"
 )
 
 // invoice is a request for the template that has lists, objects and optional fields.
@@ -35,7 +36,7 @@ func (v invoice) request() object {
 	if v.coupon != "" {
 		data["coupon"] = v.coupon
 	}
-	return object{"key": v.key, "to": v.to(), "template": "invoice", "data": data}
+	return object{"key": v.key, "to": v.to(), "template": targets.InvoiceTemplate, "data": data}
 }
 
 // number keeps its spelling in JSON.
@@ -138,11 +139,11 @@ func MakeRequests(ctx context.Context, p *Person) {
 	p.expect(ctx, post(wrongField{"to", "other@customers.test", ""}.in(v.request())), refused(http.StatusConflict))
 	for _, wrong := range []object{
 		{"to": "0151 1234"},
-		{"template": "invoice"},
+		{"template": targets.InvoiceTemplate},
 		{"data": object{"name": strings.Repeat("n", 1600), "code": "1"}},
 		{"attachments": []object{{"filename": "a.pdf", "content": []byte("%PDF")}}},
 	} {
-		sms := object{"key": p.ID + ".sms", "channel": "SMS", "to": "+99930000001", "template": "code", "data": object{"name": "Ann", "code": "1"}}
+		sms := object{"key": p.ID + ".sms", "channel": "SMS", "to": "+99930000001", "template": targets.CodeTemplate, "data": object{"name": "Ann", "code": "1"}}
 		maps.Copy(sms, wrong)
 		p.expect(ctx, post(sms), refused(http.StatusBadRequest))
 	}

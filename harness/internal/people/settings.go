@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"mailproof/harness/targets"
 )
 
 // wrongSetting must keep the service from starting. set has NAME=value, and named is a part of the error.
@@ -124,13 +126,14 @@ func ChangeSettings(ctx context.Context, p *Person) {
 	}
 	p.expect(ctx, p.preview(map[string]string{}), refused(0, "has no file"))
 	p.previewOwn(ctx)
+	builtIn := map[string]string{"TEMPLATES": ""} // and not the user's
 	email, request := p.Desk.Ticket(fmt.Sprint("b", p.Rand.Uint32()))
-	p.expect(ctx, p.offline(nil, "preview", "ticket-confirmed", "--data", marshal(request, false)), done(email.Headers["Subject"], email.Text))
+	p.expect(ctx, p.offline(builtIn, "preview", "ticket-confirmed", "--data", marshal(request, false)), done(email.Headers["Subject"], email.Text))
 	v := p.invoice("preview")
-	p.expect(ctx, p.offline(nil, "preview", "invoice", "--data", marshal(v.request()["data"], false)), done(p.asks(v, "").Email.Text))
-	p.expect(ctx, p.offline(nil, "preview", "offer", "--format", "eml", "--data", `{"headline":"Half price","text":"Tonight only."}`), done("Subject: Half price", "List-Unsubscribe"))
+	p.expect(ctx, p.offline(nil, "preview", targets.InvoiceTemplate, "--data", marshal(v.request()["data"], false)), done(p.asks(v, "").Email.Text))
+	p.expect(ctx, p.offline(builtIn, "preview", "offer", "--locale", "en", "--format", "eml", "--data", `{"headline":"Half price","text":"Tonight only."}`), done("Subject: Half price", "List-Unsubscribe"))
 	name := pick(p.Rand, "Ann", "Nguyễn", strings.Repeat("long ", 40)+"name")
-	p.expect(ctx, p.offline(nil, "preview", "code", "--channel", "sms", "--data", marshal(object{"name": name, "code": "1"}, false)), done(name+": your code is 1."))
+	p.expect(ctx, p.offline(nil, "preview", targets.CodeTemplate, "--locale", "en", "--channel", "sms", "--data", marshal(object{"name": name, "code": "1"}, false)), done(name+": your code is 1."))
 }
 
 // preview reads a folder that has these files, beside some that are no templates.
@@ -141,7 +144,7 @@ func (p *Person) preview(files map[string]string, args ...string) step {
 		if err != nil {
 			return answer{text: err.Error()}
 		}
-		return p.offline(nil, append([]string{"preview", "--templates", folder}, args...)...).do(ctx)
+		return p.offline(map[string]string{"FALLBACK_LOCALE": ""}, append([]string{"preview", "--templates", folder}, args...)...).do(ctx)
 	}}
 }
 

@@ -1,0 +1,51 @@
+package scenarios
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/reports"
+)
+
+func TestOnlyTheUsersFolderSaysWhichTemplatesAreTheirs(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(folder, "refund.en.txt"), nil, 0o600))
+	env := []string{"NOTIFYD_TEMPLATES=" + folder}
+	launcher := newLauncher(InfraConfig{Env: env})
+	require.NoError(t, launcher.takeTemplates())
+	require.Equal(t, []string{"refund"}, userTemplates(System{}, launcher).Names)
+	require.Empty(t, userTemplates(System{Monolith: true}, launcher).Names)
+	require.NotContains(t, launcher.envOf(fast()), "NOTIFYD_TEMPLATES", "it would hide the harness's templates")
+
+	notification := func(fields string) (Schedule, error) {
+		return parseSchedule("s.json", []byte(`{"variant":"at-most-once","notifications":[{"key":"k","to":"a@customers.test",`+fields+`}]}`))
+	}
+	s, err := notification(`"template":"refund","locale":"de","data":{"total":19.90,"shop":{"late":true}}`)
+	require.NoError(t, err)
+	require.Empty(t, s.Warnings())
+	saved, err := json.Marshal(s)
+	require.NoError(t, err)
+	require.Contains(t, string(saved), `"template":"refund","locale":"de","data":{"shop":{"late":true},"total":19.90}`)
+	require.NoError(t, CheckTemplates(env, s.Notifications))
+	require.ErrorContains(t, CheckTemplates(nil, s.Notifications), "--env NOTIFYD_TEMPLATES=FOLDER")
+	require.ErrorContains(t, CheckTemplates([]string{"MONOLITHD_TEMPLATES=" + folder + "/none"}, nil), "--env MONOLITHD_TEMPLATES")
+	s.Notifications[0].SMS = true
+	require.ErrorContains(t, CheckTemplates(env, s.Notifications), "refund (SMS)")
+	_, err = notification(`"data":{"total":1}`)
+	require.ErrorContains(t, err, "need a template")
+}
+
+func TestTheResultSaysThatTheUsersWordingWasNotCompared(t *testing.T) {
+	t.Parallel()
+	sum := reports.Summary{Scenarios: []reports.Scenario{{}, {}}}
+	require.Empty(t, sum.UserTemplatesNote())
+	sum.Scenarios[0].UserTemplates = []string{"refund"}
+	sum.Scenarios[1].UserTemplates = []string{"offer", "refund"}
+	require.Contains(t, sum.UserTemplatesNote(), "Your templates: offer, refund.")
+	require.Contains(t, sum.Conclusion(), sum.UserTemplatesNote())
+}
