@@ -521,9 +521,11 @@ type TopicRecord struct {
 type Log struct {
 	Process string `json:"process"`
 	Lines   int    `json:"lines"`
-	// Panics are the first lines that mention a panic. Addresses are the first lines that contain a
-	// recipient's address.
-	Panics    []string `json:"panics,omitempty"`
+	// Panics are the first entries that mention a panic or a fatal error of Go's runtime, each with its stack.
+	Panics []string `json:"panics,omitempty"`
+	// PanicEntries counts all such entries. It is 0 in runs up to 2f55f719.
+	PanicEntries int `json:"panic_entries,omitempty"`
+	// Addresses are the first lines that contain a recipient's address.
 	Addresses []string `json:"addresses,omitempty"`
 	// Content has excerpts of the first lines that contain a part of an email or SMS.
 	Content []string `json:"content,omitempty"`

@@ -315,11 +315,9 @@ func (p *Pipeline) readLogs(rows []evidence.MailState) ([]evidence.Log, error) {
 			return logs, fmt.Errorf("log of %s: %w", prog.name, err)
 		}
 		log := evidence.Log{Process: prog.name}
+		log.Panics, log.PanicEntries = panicsIn(string(body))
 		for line := range strings.Lines(string(body)) {
 			log.Lines++
-			if strings.Contains(line, "panic") && len(log.Panics) < maxQuoted {
-				log.Panics = append(log.Panics, line)
-			}
 			if excerpt := contentIn(line); excerpt != "" && len(log.Content) < maxQuoted {
 				log.Content = append(log.Content, excerpt)
 			}

@@ -80,9 +80,11 @@ func (e *Evidence) Evaluate(more ...Checker) Result {
 			})
 		}
 	}
-	slices.SortStableFunc(res.Findings, func(a, b Finding) int { return lattice[b.Verdict].rank - lattice[a.Verdict].rank })
+	slices.SortStableFunc(res.Findings, worstFirst)
 	return res
 }
+
+func worstFirst(a, b Finding) int { return lattice[b.Verdict].rank - lattice[a.Verdict].rank }
 
 // evaluateOne adds what one checker found, and reports whether that was nothing.
 func evaluateOne(e *Evidence, c Checker, res *Result) bool {
@@ -90,6 +92,7 @@ func evaluateOne(e *Evidence, c Checker, res *Result) bool {
 	res.Checked = append(res.Checked, Checked{
 		Name: c.Name(), Statement: c.Statement(), Looked: out.Looked, Findings: len(out.Findings), Skipped: out.Skipped,
 	})
+	slices.SortStableFunc(out.Findings, worstFirst)
 	for i, f := range out.Findings {
 		res.Verdict = Worse(res.Verdict, f.Verdict)
 		if i >= MaxFindings {

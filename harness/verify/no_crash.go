@@ -1,15 +1,28 @@
 package verify
 
 import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
 	"strings"
 
 	"mailproof/harness/evidence"
 )
 
+// NoCrash is the name of the check whose findings are crashes, recovered panics included.
+const NoCrash = "no-crash"
+
 var noCrash = rule{
-	name:      "no-crash",
+	name:      NoCrash,
 	statement: "No process of the system ends by itself, and none reports a panic: only the harness ends them.",
 	check: func(e *Evidence, r *report) {
+		// A panic comes before the end of its process, because it names the cause.
+		for _, log := range e.Final.Logs {
+			r.looked(log.Lines)
+			findPanics(log, r)
+		}
 		terminated := map[int]int{}
 		for i := range e.Processes {
 			p := &e.Processes[i]
@@ -26,13 +39,54 @@ var noCrash = rule{
 				r.breach("", "%s (pid %d) ended by itself at %s: %s", p.Name, p.PID, e.ms(p.At), p.Detail)
 			}
 		}
-		for _, log := range e.Final.Logs {
-			r.looked(log.Lines)
-			for _, line := range log.Panics {
-				r.breach("", "%s logged a panic: %s", log.Process, strings.TrimSpace(line))
-			}
-		}
 	},
+}
+
+// findPanics reports each different panic of a log once.
+func findPanics(log evidence.Log, r *report) {
+	var all []string
+	for _, entry := range log.Panics {
+		if text := describePanic(entry); !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
+	often := ""
+	if log.PanicEntries > 1 {
+		often = fmt.Sprintf("; %d entries of its log mention a panic", log.PanicEntries)
+	}
+	for _, text := range all {
+		r.breach("", "%s logged a panic: %s%s", log.Process, text, often)
+	}
+}
+
+// ownFrame matches a frame of a stack that is in the system's code, and not in Go's or a library's.
+var ownFrame = regexp.MustCompile(`\n\t(?:\S*/)?(system/\S+\.go:\d+)`)
+
+// describePanic returns the message of a log's entry and, if it has a stack, the line that panicked.
+func describePanic(entry string) string {
+	message, stack, _ := strings.Cut(strings.TrimSpace(panicField(entry)), "\n")
+	message = strings.TrimPrefix(message, "panic: ")
+	if i := strings.LastIndex(stack, "\npanic("); i >= 0 {
+		stack = stack[i:] // the frames above it have recovered the panic
+	}
+	if frame := ownFrame.FindStringSubmatch(stack); frame != nil {
+		return message + ", at " + frame[1]
+	}
+	return message
+}
+
+// panicField returns the field of a JSON entry that holds the panic, or else the whole entry.
+func panicField(entry string) string {
+	var fields map[string]any
+	if json.Unmarshal([]byte(entry), &fields) != nil {
+		return entry
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if text, _ := fields[name].(string); strings.Contains(text, "panic: ") {
+			return text
+		}
+	}
+	return entry
 }
 
 // atCrashPoint reports a process that killed itself because a fault had ordered it
