@@ -44,19 +44,18 @@ func (a Assertion) String() string {
 	return fmt.Sprintf("%s %-56s %8s  limit: %s", mark, a.Name, a.Value, a.Limit)
 }
 
-// Assertions are what each result begins with. The counts are those of all variants, marketing included. A run
-// that evaluated no email has none, and one that limited no p95 lacks the last. Those about the log reader count only
-// the variants that have one.
+// Assertions are what each result begins with. The counts are those of all variants and the search, marketing included.
+// A run that evaluated no email has none, and one that limited no p95 lacks the last. Those about the log reader count
+// only the variants that have one.
 func (s Summary) Assertions() []Assertion {
-	own, marketing := withOutcomes(s).totals()
-	total := own.Plus(marketing)
+	total := s.total()
 	if total.Confirmed == 0 {
 		return nil
 	}
 	all := []Assertion{
 		{"duplicates where none is allowed", number(total.Forbidden), "0", total.Forbidden == 0},
 		{"lost: missing without an alert", number(total.Lost), "0", total.Lost == 0},
-		{"cancelled but sent", number(total.CancelledButSent), "0", total.CancelledButSent == 0},
+		{"claimed and sent after the cancellation was stored", number(total.CancelledButSent), "0", total.CancelledButSent == 0},
 	}
 	if log, ok := s.postfixLog(); ok {
 		all = append(all, log.assertions()...)

@@ -19,7 +19,7 @@ func TestAssertionsCountMarketingAndHideNoMissedLimit(t *testing.T) {
 	require.Equal(t, []Assertion{
 		{"duplicates where none is allowed", "1", "0", false},
 		{"lost: missing without an alert", "0", "0", true},
-		{"cancelled but sent", "3", "0", false},
+		{"claimed and sent after the cancellation was stored", "3", "0", false},
 		{"p95 of 1,200 timed tickets of whole", "700 ms", "below 5 s", true},
 	}, s.Assertions())
 
@@ -44,7 +44,7 @@ func TestReportsBeginWithTheAssertionsAndListTheSettings(t *testing.T) {
 
 	dir := write(t, s)
 	for _, file := range []string{"summary.md", "index.html"} {
-		require.Regexp(t, `(?s)none is allowed.*cancelled but sent.*below 5 s.*201 duplicates arrived under at-least-once.*NOTIFYD_MAX_ATTEMPTS\D+27\D+4`, read(t, dir, file))
+		require.Regexp(t, `(?s)none is allowed.*claimed and sent after the cancellation was stored.*below 5 s.*201 duplicates arrived under at-least-once.*NOTIFYD_MAX_ATTEMPTS\D+27\D+4`, read(t, dir, file))
 	}
 	firstChart, _, _ := strings.Cut(read(t, dir, "index.html"), "</figure>")
 	for _, part := range []string{`class="campaign"`, `class="kill"`, "limit of the p95: 5 s", "latency of each ticket", "marketing delivered: 1 of 2"} {

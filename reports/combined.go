@@ -32,6 +32,14 @@ func (s Scenario) label() string {
 	return s.Name
 }
 
+// heading is the label, together with the id that commands take.
+func (s Scenario) heading() string {
+	if s.label() == s.Name {
+		return s.Name
+	}
+	return s.label() + ", " + s.Name
+}
+
 // without returns the run without the variant at index i.
 func (s Summary) without(i int) Summary {
 	s.Scenarios = slices.Delete(slices.Clone(s.Scenarios), i, i+1)
@@ -67,15 +75,11 @@ func (s Scenario) combinedLoad() string {
 func (s Scenario) combinedOutcomes() string {
 	all := s.Outcomes.Plus(s.Marketing)
 	if s.deliveredExactlyOnce() {
-		return fmt.Sprintf("Of these %s emails, %s were not cancelled, and each arrived exactly once; %s were cancelled in time, "+
-			"and %s arrived because the cancellation came too late.",
-			number(all.Confirmed), number(s.PostfixLog.ExactlyOnce), number(all.Cancelled), number(all.Delivered-s.PostfixLog.ExactlyOnce))
+		return fmt.Sprintf("Of these %s, %s were not cancelled, and each arrived exactly once; %s were cancelled in time, "+
+			"and %s arrived, claimed before their cancellation was stored.",
+			messages(all.Confirmed, all), number(s.PostfixLog.ExactlyOnce), number(all.Cancelled), number(all.Delivered-s.PostfixLog.ExactlyOnce))
 	}
-	var parts []string
-	for _, c := range columns(Summary{Scenarios: []Scenario{s}}) {
-		parts = append(parts, c.Count(all)+" "+c.Name)
-	}
-	return "These " + quantity(all.Confirmed, "email", "emails") + " ended as " + strings.Join(parts, ", ") + "; duplicates: " + duplicates(all) + "."
+	return "These " + messages(all.Confirmed, all) + " " + endedAs(all) + "."
 }
 
 // deliveredExactlyOnce reports a passed variant in which each email arrived once, unless its customer cancelled it.
@@ -116,7 +120,7 @@ func (s Summary) otherVariants() string {
 		effects = append(effects, fmt.Sprintf(cause, quantity(all.Duplicates, "duplicate", "duplicates")))
 	}
 	if all.Alerted > 0 {
-		effects = append(effects, "injected faults such as rejections left "+quantity(all.Alerted, "email", "emails")+" undelivered, each with an alert")
+		effects = append(effects, "injected faults such as rejections left "+messages(all.Alerted, all)+" undelivered, each with an alert")
 	}
 	if len(effects) == 0 {
 		return text + "."

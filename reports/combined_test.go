@@ -29,7 +29,7 @@ func TestTheConclusionBeginsWithTheCombinedTestAlone(t *testing.T) {
 	sentences := chaosRun().Conclusion()
 	require.Len(t, sentences, 4)
 	require.Regexp(t, `combined test passed: 50,000 .* 945 .* 4 kills, 208 lost replies and 30 cancellations`, sentences[0])
-	require.Regexp(t, `50,945 .* 50,856 .* exactly once; 75 .* in time, and 14 .* too late`, sentences[1])
+	require.Regexp(t, `50,945 .* 50,856 .* exactly once; 75 .* in time, and 14 arrived, claimed before their cancellation was stored`, sentences[1])
 	require.Regexp(t, `426 .* 60 ms.* 4.3 s`, sentences[2])
 	require.Regexp(t, `^2 other variants passed: .*without the log reader.* 173 duplicates.* 605 emails undelivered`, sentences[3])
 }

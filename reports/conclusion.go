@@ -23,6 +23,7 @@ func (s Summary) Conclusion() []string {
 		sentences = append(sentences, "The search is unfinished: "+s.Search.Line()+".")
 	} else if s.Search != nil {
 		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+s.Search.Line()+".")
+		sentences = append(sentences, s.Search.OutcomeSentences()...)
 		sentences = append(sentences, s.Search.notTried()...)
 	}
 	if note := s.UserTemplatesNote(); note != "" {
@@ -104,10 +105,7 @@ func (s Summary) exposure(own, marketing verify.Outcomes) string {
 		kills += sc.Kills
 		counted = counted && sc.Outcomes.Confirmed >= sc.Counts.Confirmed
 	}
-	text := "Delivered: " + quantity(own.Delivered, "email", "emails")
-	if own.SMS > 0 {
-		text += " and SMS"
-	}
+	text := "Delivered: " + messages(own.Delivered, own)
 	if marketing.Confirmed > 0 {
 		text += ", and " + quantity(marketing.Delivered, "marketing email", "marketing emails")
 	}

@@ -12,19 +12,15 @@ import (
 type opening struct {
 	verify.Finding
 	Where, Anchor, Command string
-	More                   int // findings of the same check
+	More                   int    // findings of the same check
+	Dir                    string // of the evidence and the logs
 }
 
-// openings returns the worst first.
+// openings returns a crash first, and then the worst.
 func openings(s Summary) (all []opening) {
 	for _, sc := range s.Scenarios {
-		own := len(all)
-		for _, f := range sc.Findings {
-			if i := slices.IndexFunc(all[own:], func(o opening) bool { return o.Invariant == f.Invariant }); i >= 0 {
-				all[own+i].More++
-				continue
-			}
-			all = append(all, opening{Finding: f, Where: sc.Name + "/" + sc.Policy, Anchor: anchor(sc), Command: sc.Command})
+		for _, c := range sc.FailedChecks() {
+			all = append(all, opening{Finding: c.First, More: c.Findings - 1, Where: c.Where[0], Anchor: anchor(sc), Command: sc.Command, Dir: sc.Dir})
 		}
 	}
 	if s.Search != nil && s.Search.Verdict != verify.Pass {
@@ -34,8 +30,11 @@ func openings(s Summary) (all []opening) {
 			text, story = story[0], story[1:]
 		}
 		all = append(all, opening{Finding: verify.Finding{Verdict: s.Search.Verdict, Text: text, Timeline: story}, Where: "search", Anchor: "search", Command: s.Search.Command})
+		for _, c := range s.Search.Failed {
+			all = append(all, opening{Finding: plainFinding(c.First), More: c.Findings - 1, Where: "search", Anchor: "search", Dir: s.Search.EvidenceDir()})
+		}
 	}
-	slices.SortStableFunc(all, func(a, b opening) int { return worseFirst(a.Verdict, b.Verdict) })
+	slices.SortStableFunc(all, func(a, b opening) int { return causesFirst(a.Finding, b.Finding) })
 	return all[:min(len(all), maxFindings)]
 }
 
@@ -44,7 +43,11 @@ func anchor(s Scenario) string { return s.Name + "-" + s.Policy }
 func markdownOpenings(b *strings.Builder, s Summary) {
 	all := openings(s)
 	for _, o := range all {
-		fmt.Fprintf(b, "- **%s** %s: %s\n", o.Verdict, Markdown(strings.TrimSpace(o.Where+" "+o.Invariant+" "+o.Key)), Markdown(oneLine(o.Text)))
+		fmt.Fprintf(b, "- **%s** %s: %s", o.Verdict, Markdown(strings.TrimSpace(o.Where+" "+o.Invariant+" "+o.Key)), Markdown(oneLine(o.Text)))
+		if o.More > 0 {
+			fmt.Fprintf(b, " (and %s more of this check)", number(o.More))
+		}
+		b.WriteString("\n")
 	}
 	if len(all) > 0 {
 		b.WriteString("\n")

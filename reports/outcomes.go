@@ -24,6 +24,10 @@ func (c column) Count(o verify.Outcomes) string { return number(c.of(o)) }
 // columns add up to the confirmed emails of each row.
 func columns(s Summary) []column {
 	own, marketing := s.totals()
+	return columnsOf(own.Plus(marketing))
+}
+
+func columnsOf(total verify.Outcomes) []column {
 	return slices.DeleteFunc([]column{
 		{"delivered", "", false, func(o verify.Outcomes) int { return o.Delivered }},
 		{"cancelled", "", false, func(o verify.Outcomes) int { return o.Cancelled }},
@@ -31,7 +35,24 @@ func columns(s Summary) []column {
 		{"pending", "still in progress at the time limit", true, func(o verify.Outcomes) int { return o.Pending }},
 		{"discarded", "accepted and thrown away by the provider", true, func(o verify.Outcomes) int { return o.Discarded }},
 		{"lost", "", false, func(o verify.Outcomes) int { return o.Lost }},
-	}, func(c column) bool { return c.rare && c.of(own.Plus(marketing)) == 0 })
+	}, func(c column) bool { return c.rare && c.of(total) == 0 })
+}
+
+// endedAs gives each confirmed message one outcome, so its counts add up.
+func endedAs(o verify.Outcomes) string {
+	var parts []string
+	for _, c := range columnsOf(o) {
+		parts = append(parts, c.Count(o)+" "+c.Name)
+	}
+	return "ended as " + strings.Join(parts, ", ") + "; duplicates: " + duplicates(o)
+}
+
+// messages names n of the messages that o counts. They are called emails only if none is an SMS.
+func messages(n int, o verify.Outcomes) string {
+	if o.SMS > 0 {
+		return quantity(n, "email or SMS", "emails and SMS")
+	}
+	return quantity(n, "email", "emails")
 }
 
 // row is what one line of a table of outcomes counts.
@@ -158,6 +179,15 @@ func (s Summary) totals() (own, marketing verify.Outcomes) {
 		own, marketing = own.Plus(sc.Outcomes), marketing.Plus(sc.Marketing)
 	}
 	return own, marketing
+}
+
+// total counts all messages of the run: those of the variants, their marketing, and those of the search.
+func (s Summary) total() verify.Outcomes {
+	own, marketing := withOutcomes(s).totals()
+	if s.Search != nil {
+		own = own.Plus(s.Search.Outcomes)
+	}
+	return own.Plus(marketing)
 }
 
 func duplicates(o verify.Outcomes) string {

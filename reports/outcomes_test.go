@@ -125,8 +125,8 @@ func TestPageOpensWithItsConclusionAndAChart(t *testing.T) {
 	s.Scenarios[1].Kills = 9
 	header, rest, _ := strings.Cut(read(t, write(t, s), "index.html"), "</header>")
 	require.Regexp(t, `(?s)1 forbidden duplicate arrived.*<svg.*#kill-mid-send-at-most-once`, header, "the variant that failed")
-	require.Regexp(t, `essential">.*delivered</th>.*essential">.*lost</th><th class="num essential">duplicates`, rest, "what a narrow screen keeps")
-	require.Contains(t, rest, `essential">0</td><td class="num essential bad">1 forbidden`)
+	require.Regexp(t, `"confirmed">550<.*"delivered">540<.*"cancelled">0<.*"alerted">10<.*"lost">0<`, rest, "a narrow screen names each figure")
+	require.Contains(t, rest, `bad" data-heading="duplicates">1 forbidden`)
 
 	s.Scenarios[0].Verdict = verify.Pass
 	header, _, _ = strings.Cut(read(t, write(t, s), "index.html"), "</header>")

@@ -5,6 +5,8 @@ import (
 	"embed"
 	"fmt"
 	"html/template"
+	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -21,10 +23,11 @@ var templates embed.FS
 // page is what the template sees.
 type page struct {
 	Summary
-	Headline  string
-	Sentences []string
-	Openings  []opening
-	Lead      *Scenario // whose chart opens the page; nil if none has one
+	Headline    string
+	Sentences   []string
+	Openings    []opening
+	Definitions []definition
+	Lead        *Scenario // whose chart opens the page; nil if none has one
 }
 
 // lead chooses the variant whose p95 of all tickets the assertions show. Without one, it chooses the variant with
@@ -46,67 +49,111 @@ func lead(s Summary) (best *Scenario) {
 	return best
 }
 
-// figureCell is a cell of the table of variants. A narrow screen shows only the essential ones.
+// figureCell is a cell of the table of variants. A narrow screen shows its heading beside it.
 type figureCell struct {
-	Text           string
-	Essential, Bad bool
+	Heading, Text string
+	Bad           bool
 }
 
-// figureCells takes the headings of the layout, or its figures of r.
-func (l layout) figureCells(texts []string, r row) []figureCell {
+func (l layout) figureCells(r row) []figureCell {
+	texts := l.figures(r)
 	cells := make([]figureCell, len(texts))
 	for i, heading := range l.headings(false) {
-		lost, duplicates := heading == "lost", heading == duplicatesHeading
-		cells[i] = figureCell{
-			Text:      texts[i],
-			Essential: lost || duplicates || heading == "delivered" || heading == "alerted",
-			Bad:       lost && r.Lost > 0 || duplicates && r.Forbidden > 0,
-		}
+		hasLost := heading == "lost" && r.Lost > 0
+		hasForbidden := heading == duplicatesHeading && r.Forbidden > 0
+		cells[i] = figureCell{Heading: heading, Text: texts[i], Bad: hasLost || hasForbidden}
 	}
 	return cells
+}
+
+// definition is what a check demands. Variants can state one check differently.
+type definition struct{ Name, Statement string }
+
+// definitions returns those of all variants, each once.
+func definitions(s Summary) (all []definition) {
+	for _, sc := range s.Scenarios {
+		for _, c := range sc.Invariants {
+			if d := (definition{c.Name, c.Statement}); !slices.Contains(all, d) {
+				all = append(all, d)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b definition) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// serviceLogs returns the paths of the logs in a folder of the run, from the run's folder.
+func serviceLogs(run, folder string) (logs []string) {
+	if folder == "" {
+		return nil
+	}
+	for _, name := range logsIn(os.DirFS(filepath.Join(run, folder)), ".") {
+		logs = append(logs, path.Join(folder, name))
+	}
+	return logs
 }
 
 func htmlReport(dir string, s Summary) ([]byte, error) {
 	shown := readable(s)
 	table := layoutOf(shown)
-	cells := func(r row) []figureCell { return table.figureCells(table.figures(r), r) }
+	defined := definitions(shown)
 	t, err := template.New("page.html.tmpl").Funcs(template.FuncMap{
-		"capital":   capital,
-		"witness":   witness,
-		"measured":  measured,
-		"ms":        func(v float64) string { return milliseconds(v) },
-		"secs":      func(v float64) string { return time.Duration(v * float64(time.Second)).Round(time.Second).String() },
-		"first":     firstFindings,
-		"more":      func(f []verify.Finding) int { return max(0, len(f)-maxFindings) },
-		"columns":   func() []column { return table.outcomes },
-		"headings":  func() []figureCell { return table.figureCells(table.headings(false), row{}) },
-		"figures":   func(sc Scenario) []figureCell { return cells(sc.row()) },
-		"marketing": func(sc Scenario) []figureCell { return cells(sc.marketingRow()) },
-		"span":      func() int { return len(table.headings(false)) + 3 }, // with the name, the verdict and the time
-		"folder":    func() string { return folderWord(dir) },
-		"withKills": Scenario.withKills,
-		"flood":     floodSentence,
-		"allTimed":  Scenario.limitsAllTickets,
-		"outcome":   faultOutcome,
-		"name":      measurementName,
-		"percent":   func(x float64) string { return fmt.Sprintf("%.2f%%", 100*x/chartWidth) },
-		"legend":    func() string { return legend(shown) },
-		"number":    number,
-		"p95":       p95,
-		"evaluated": evaluatedChecks,
-		"anchor":    anchor,
-		"label":     Scenario.label,
-		"add":       func(a, b float64) float64 { return a + b },
+		"capital":    capital,
+		"witness":    witness,
+		"measured":   measured,
+		"ms":         func(v float64) string { return milliseconds(v) },
+		"secs":       func(v float64) string { return time.Duration(v * float64(time.Second)).Round(time.Second).String() },
+		"first":      firstFindings,
+		"more":       Scenario.findingsNotShown,
+		"listed":     func() int { return verify.MaxFindings },
+		"logs":       func(folder string) []string { return serviceLogs(dir, folder) },
+		"base":       path.Base,
+		"definition": func(c Checked) int { return slices.Index(defined, definition{c.Name, c.Statement}) },
+		"quantity":   quantity,
+		"heading":    Scenario.heading,
+		"logReader":  (*PostfixLog).sentence,
+		"columns":    func() []column { return table.outcomes },
+		"headings":   func() []string { return table.headings(false) },
+		"figures":    func(sc Scenario) []figureCell { return table.figureCells(sc.row()) },
+		"marketing":  func(sc Scenario) []figureCell { return table.figureCells(sc.marketingRow()) },
+		"span":       func() int { return len(table.headings(false)) + 3 }, // with the name, the verdict and the time
+		"folder":     func() string { return folderWord(dir) },
+		"withKills":  Scenario.withKills,
+		"flood":      floodSentence,
+		"allTimed":   Scenario.limitsAllTickets,
+		"outcome":    faultOutcome,
+		"name":       measurementName,
+		"percent":    func(x float64) string { return fmt.Sprintf("%.2f%%", 100*x/chartWidth) },
+		"legend":     func() string { return legend(shown) },
+		"number":     number,
+		"p95":        p95,
+		"evaluated":  evaluatedChecks,
+		"anchor":     anchor,
+		"label":      Scenario.label,
+		"add":        func(a, b float64) float64 { return a + b },
 	}).ParseFS(templates, "page.html.tmpl", "style.html.tmpl")
 	if err != nil {
 		return nil, err
 	}
-	p := page{Summary: shown, Headline: headline(shown), Lead: lead(shown), Openings: openings(shown)}
+	p := page{Summary: shown, Headline: headline(shown), Lead: lead(shown), Openings: openings(shown), Definitions: defined}
 	if s.NotRun == "" { // else the headline says it
 		p.Sentences = append(s.Conclusion(), s.warnings()...)
 	}
 	var b bytes.Buffer
 	if err := t.Execute(&b, p); err != nil {
+		return nil, err
+	}
+	return []byte(visible.Text(b.String())), nil
+}
+
+// searchPage has the search's table of faults and states, which is too long for the report.
+func searchPage(s Summary) ([]byte, error) {
+	t, err := template.ParseFS(templates, "search.html.tmpl", "style.html.tmpl")
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	if err := t.Execute(&b, s); err != nil {
 		return nil, err
 	}
 	return []byte(visible.Text(b.String())), nil
@@ -157,14 +204,16 @@ func headline(s Summary) string {
 	case verify.HarnessError:
 		return "The harness itself failed; what it says about the system is not to be trusted."
 	}
-	own, marketing := s.totals()
-	switch all := own.Plus(marketing); {
+	if failed := s.FailedChecks(); len(failed) > 0 && failed[0].IsCrash() {
+		return "The system crashed: " + oneLine(failed[0].First.Text) + "."
+	}
+	switch all := s.total(); {
 	case all.Lost > 0:
 		return "A guarantee was broken: " + quantity(all.Lost, "message was", "messages were") + " lost."
 	case all.Forbidden > 0:
 		return "A guarantee was broken: " + quantity(all.Forbidden, "forbidden duplicate", "forbidden duplicates") + " arrived."
 	case all.CancelledButSent > 0:
-		return "A guarantee was broken: " + quantity(all.CancelledButSent, "cancelled message was", "cancelled messages were") + " sent."
+		return "A guarantee was broken: " + quantity(all.CancelledButSent, "message was", "messages were") + " claimed and sent after the cancellation was stored."
 	default:
 		return "A guarantee was broken. The findings say which, and on which email."
 	}

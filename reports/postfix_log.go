@@ -38,6 +38,6 @@ func (l PostfixLog) assertions() (all []Assertion) {
 }
 
 func (l PostfixLog) sentence() string {
-	return fmt.Sprintf("The log reader found %s in the mail server's log, and had %s sent again.",
-		quantity(l.Found, "UNKNOWN email", "UNKNOWN emails"), quantity(l.SentAgain, "other", "others"))
+	return fmt.Sprintf("The log reader found %s in the mail server's log, and had %s sent again that the log showed as not accepted.",
+		quantity(l.Found, "UNKNOWN email", "UNKNOWN emails"), quantity(l.SentAgain, "email", "emails"))
 }

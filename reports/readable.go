@@ -39,15 +39,18 @@ func inPlainWords(sc Scenario) Scenario {
 		c.Name = plainwords.Check(c.Name)
 		return c
 	})
-	sc.Findings = mapped(sc.Findings, func(f verify.Finding) verify.Finding {
-		f.Invariant = plainwords.Check(f.Invariant)
-		f.Timeline = mapped(f.Timeline, plainwords.Event)
-		return f
-	})
+	sc.Findings = mapped(sc.Findings, plainFinding)
+	slices.SortStableFunc(sc.Findings, causesFirst)
 	if sc.First != nil {
 		sc.First = new(inPlainWords(*sc.First))
 	}
 	return sc
+}
+
+func plainFinding(f verify.Finding) verify.Finding {
+	f.Invariant = plainwords.Check(f.Invariant)
+	f.Timeline = mapped(f.Timeline, plainwords.Event)
+	return f
 }
 
 func mapped[T any](all []T, change func(T) T) []T {

@@ -2,6 +2,7 @@ package reports
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -25,6 +26,8 @@ type Search struct {
 	Undecided int `json:"undecided"`
 	Emails    int `json:"emails"`
 	Faults    int `json:"faults"`
+	// Outcomes are of the schedules that passed or failed, marketing included. Runs up to 2f55f719 have none.
+	Outcomes verify.Outcomes `json:"outcomes,omitzero"`
 	// Tried are the kinds of fault that took effect in this search, NotTried all others.
 	Tried    []string `json:"tried"`
 	NotTried []string `json:"not_tried"`
@@ -37,6 +40,17 @@ type Search struct {
 	// Story tells of the schedule that failed, and Command runs it again.
 	Story   string `json:"story,omitempty"`
 	Command string `json:"command,omitempty"`
+	// Failed are the checks that this schedule failed before it was shrunk. Evidence is the folder of that run, below Dir.
+	Failed   []FailedCheck `json:"failed_checks,omitempty"`
+	Evidence string        `json:"evidence,omitempty"`
+}
+
+// EvidenceDir leads from the run's folder to the history and the logs of the schedule that failed; "" if none did.
+func (s *Search) EvidenceDir() string {
+	if s.Evidence == "" {
+		return ""
+	}
+	return path.Join(s.Dir, s.Evidence)
 }
 
 // Repeated is a schedule that had no verdict at first.
@@ -58,7 +72,12 @@ func (s *Search) Worse(v verify.Verdict) verify.Verdict {
 func (s *Search) Add(next *Search, dir string) {
 	if verify.Worse(s.Verdict, next.Verdict) != s.Verdict {
 		s.Verdict, s.Reason, s.Story, s.Command = next.Verdict, next.Reason, next.Story, next.Command
+		if next.Evidence != "" {
+			s.Failed = next.Failed
+			s.Evidence = path.Join(dir, next.Evidence)
+		}
 	}
+	s.Outcomes = s.Outcomes.Plus(next.Outcomes)
 	s.Left, s.Seconds = s.Left || next.Left, s.Seconds+next.Seconds
 	s.Schedules, s.Idle, s.Undecided = s.Schedules+next.Schedules, s.Idle+next.Idle, s.Undecided+next.Undecided
 	s.Emails, s.Faults = s.Emails+next.Emails, s.Faults+next.Faults
@@ -81,7 +100,7 @@ func (s *Search) Line() string {
 		return oneLine(s.Reason)
 	}
 	words := []string{
-		fmt.Sprintf("%s with %s emails and %s", quantity(s.Schedules, "schedule", "schedules"), number(s.Emails), quantity(s.Faults, "fault", "faults")),
+		fmt.Sprintf("%s with %s and %s", quantity(s.Schedules, "schedule", "schedules"), messages(s.Emails, s.Outcomes), quantity(s.Faults, "fault", "faults")),
 		fmt.Sprintf("%d of %d kinds of fault were tried", len(s.Tried), len(s.Tried)+len(s.NotTried)),
 	}
 	if n := len(s.Repeated); n > 0 {
@@ -91,6 +110,14 @@ func (s *Search) Line() string {
 		words = append(words, oneLine(s.Reason))
 	}
 	return strings.Join(words, "; ")
+}
+
+// OutcomeSentences say what became of the search's messages, if it has counted them.
+func (s *Search) OutcomeSentences() []string {
+	if s.Outcomes.Confirmed == 0 {
+		return nil
+	}
+	return []string{"The " + messages(s.Outcomes.Confirmed, s.Outcomes) + " of its decided schedules " + endedAs(s.Outcomes) + "."}
 }
 
 // maxNamed is how many kinds of fault a conclusion names.
@@ -109,6 +136,9 @@ func (s *Search) notTried() []string {
 
 func markdownSearch(b *strings.Builder, s *Search) {
 	fmt.Fprintf(b, "\n## Search: %s\n\n%s.\n\n", s.Verdict, Markdown(capital(s.Line())))
+	for _, sentence := range s.OutcomeSentences() {
+		b.WriteString(sentence + "\n\n")
+	}
 	if len(s.NotTried) > 0 {
 		fmt.Fprintf(b, "- not tried: %s\n", strings.Join(s.NotTried, ", "))
 	}

@@ -17,18 +17,23 @@ import (
 	"mailproof/harness/verify"
 )
 
-// Write puts summary.json, summary.md, junit.xml and index.html into the run's
-// folder, each whole or not at all.
+// Write puts summary.json, summary.md, junit.xml, index.html and, after a search, search.html into
+// the run's folder, each whole or not at all.
 func Write(dir string, s Summary) error {
-	for _, f := range []struct {
+	type file struct {
 		name string
 		make func(Summary) ([]byte, error)
-	}{
+	}
+	files := []file{
 		{"summary.json", jsonReport},
 		{"summary.md", markdownReport},
 		{"junit.xml", junitReport},
 		{"index.html", func(s Summary) ([]byte, error) { return htmlReport(dir, s) }},
-	} {
+	}
+	if s.Search != nil && s.Search.Coverage != "" {
+		files = append(files, file{"search.html", searchPage})
+	}
+	for _, f := range files {
 		body, err := f.make(s)
 		if err == nil {
 			err = replaceFile(filepath.Join(dir, f.name), body)
@@ -143,13 +148,16 @@ func markdownTable(b *strings.Builder, s Summary) {
 }
 
 func markdownScenario(b *strings.Builder, sc Scenario) {
-	fmt.Fprintf(b, "\n## %s (%s): %s\n\n%s.", sc.Name, sc.Policy, sc.Verdict, capital(sc.Title))
+	fmt.Fprintf(b, "\n## %s (%s): %s\n\n%s.", sc.heading(), sc.Policy, sc.Verdict, capital(sc.Title))
 	if sc.Guarantee != "" {
 		fmt.Fprintf(b, " Guarantee: %s", sc.Guarantee)
 	}
 	b.WriteString("\n\n")
 	if sc.First != nil {
 		fmt.Fprintf(b, "- ran again alone: %s\n", Markdown(sc.FirstRun()))
+	}
+	if sc.PostfixLog != nil {
+		fmt.Fprintf(b, "- %s\n", sc.PostfixLog.sentence())
 	}
 	for _, f := range sc.Faults {
 		fmt.Fprintf(b, "- fault %s ×%d, %s: %s\n", f.Name, f.Count, faultOutcome(f), Markdown(witness(f)))
@@ -163,8 +171,8 @@ func markdownScenario(b *strings.Builder, sc Scenario) {
 	for _, f := range firstFindings(sc.Findings) {
 		fmt.Fprintf(b, "- **%s** %s %s: %s\n", f.Verdict, f.Invariant, Markdown(f.Key), Markdown(oneLine(f.Text)))
 	}
-	if rest := len(sc.Findings) - maxFindings; rest > 0 {
-		fmt.Fprintf(b, "- and %d more findings, in summary.json\n", rest)
+	if rest := sc.findingsNotShown(); rest > 0 {
+		fmt.Fprintf(b, "- and %s more findings; summary.json lists up to %d of each check\n", number(rest), verify.MaxFindings)
 	}
 	if sc.Verdict != verify.Pass {
 		fmt.Fprintf(b, "\nRun it again: `%s`\n", sc.Command)
@@ -177,10 +185,12 @@ var markup = strings.NewReplacer("\n", " ", `\`, `\\`, "|", `\|`, "`", "\\`", "*
 // Markdown escapes a text for one line or table cell of Markdown.
 func Markdown(s string) string { return markup.Replace(s) }
 
-// maxFindings of one scenario are shown to people; summary.json has them all.
+// maxFindings of one scenario are shown to people.
 const maxFindings = 25
 
 func firstFindings(all []verify.Finding) []verify.Finding { return all[:min(len(all), maxFindings)] }
+
+func (s Scenario) findingsNotShown() int { return s.FindingCount() - len(firstFindings(s.Findings)) }
 
 func oneLine(s string) string {
 	first, _, cut := strings.Cut(strings.TrimSpace(s), "\n")
@@ -218,8 +228,11 @@ func faultOutcome(f FaultResult) string {
 }
 
 func measurementName(m Measurement) string {
-	if m.Name == "arrivals not made" {
+	switch m.Name {
+	case "arrivals not made":
 		return "skipped customers"
+	case "UNKNOWN emails sent again":
+		return "of the emails that the log reader had sent again, those that were already UNKNOWN"
 	}
 	return m.Name
 }

@@ -100,6 +100,7 @@ func checkTicketsUnderLimit(c *checking) {
 	l := c.latencyOf(func(s loadgen.Sample) bool { return s.Intended >= limit.Start && s.Intended < limit.End })
 	c.looked(l.accepted.N())
 	c.measureLatency("tickets under the limit", l.accepted)
+	c.assertP95(l.accepted, ac6, "under the provider's limit")
 	p95 := l.accepted.Quantile(0.95)
 	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + c.withKills()
 	switch {

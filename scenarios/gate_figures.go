@@ -60,7 +60,7 @@ func (r results) wholeFlood() string {
 	parts := make([]string, len(r.list))
 	for i, result := range r.list {
 		all := result.Outcomes.Plus(result.Marketing)
-		parts[i] = fmt.Sprintf("%s %d duplicates, %d lost, %d cancelled but sent", result.Policy, all.Duplicates, all.Lost, all.CancelledButSent)
+		parts[i] = fmt.Sprintf("%s %d duplicates, %d lost, %d claimed after the cancellation was stored", result.Policy, all.Duplicates, all.Lost, all.CancelledButSent)
 		if p := result.P95; p != nil {
 			parts[i] += fmt.Sprintf(", p95 of %d timed tickets %s (< 5 s)", p.Tickets, milliseconds(p.P95))
 		}
@@ -80,7 +80,7 @@ func (r results) failureScenarios() string {
 		var what string
 		switch s.Name {
 		case "cancel-races":
-			what = fmt.Sprintf("%d cancelled, %d cancelled but sent", s.Outcomes.Cancelled, s.Outcomes.CancelledButSent)
+			what = fmt.Sprintf("%d cancelled, %d claimed after the cancellation was stored", s.Outcomes.Cancelled, s.Outcomes.CancelledButSent)
 		case "malformed-events":
 			what = fmt.Sprintf("%d malformed inputs", one.injections("malformed-events"))
 		case "expired-lease":

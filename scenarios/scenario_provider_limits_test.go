@@ -76,3 +76,13 @@ func TestARunUnderALimitIsEvaluatedByWhatTheMailServerSaw(t *testing.T) {
 		require.Equal(t, tc.want, got, "%s: %v", name, found)
 	}
 }
+
+func TestTheReportGetsTheP95ThatHasTheLimit(t *testing.T) {
+	t.Parallel()
+	run := limitedRun{limit: faults.ProviderRate, refused: 5, ticket: time.Second, marketing: 200, status: "FAILED", attempts: "0", alerts: 1}
+	var runner runnerFindings
+	require.Empty(t, runChecks(run.history(), &runner, ticketsUnderLimit))
+	require.NotNil(t, runner.p95)
+	require.Equal(t, "under the provider's limit", runner.p95.Only)
+	require.EqualValues(t, 5000, runner.p95.Limit)
+}

@@ -143,7 +143,7 @@ func settleGate(out io.Writer, dir string, sum reports.Summary) error {
 func decision(out io.Writer, dir string, sum reports.Summary, files string) error {
 	g := *sum.Gate
 	t := terminal(out)
-	fmt.Fprint(out, "\n", t.assertions(sum))
+	fmt.Fprint(out, "\n", t.causes(sum), t.assertions(sum))
 	reports.GateLines(out, dir, g, t.colours)
 	if note := sum.UserTemplatesNote(); note != "" {
 		fmt.Fprintf(out, "\n%s\n", t.fit(note))

@@ -52,5 +52,5 @@ func TestTheWholeFloodsResultIsPrintedAtOnce(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	newProgress(&out, scenarios.All(scenarios.Draw{})).Done(passedRun(t, scenarios.ShortOf(7)).Scenarios[0])
-	require.Regexp(t, `(?s)whole-flood/default-policies.*cancelled but sent +0.*p95 of 1,100 timed tickets +700 ms +limit: below 5 s`, out.String())
+	require.Regexp(t, `(?s)whole-flood/default-policies.*claimed and sent after the cancellation was stored +0.*p95 of 1,100 timed tickets +700 ms +limit: below 5 s`, out.String())
 }

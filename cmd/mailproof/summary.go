@@ -20,7 +20,7 @@ func report(out io.Writer, f chaosFlags, binary, dir string, sum reports.Summary
 	if err := save(dir, sum); err != nil {
 		return err
 	}
-	if f.simulated != "" {
+	if f.simulated != "" && len(sum.FailedChecks()) == 0 { // a failure begins with its cause
 		_, _ = fmt.Fprintf(out, "\n%s\n\nWith real servers:\n", f.simulated)
 	}
 	last := lastScreen{Summary: sum, files: reportLine(filepath.Join(filepath.Dir(dir), "latest")), verbose: f.verbose, warnings: f.warnings}
@@ -79,7 +79,7 @@ func save(dir string, sum reports.Summary) error {
 // reportLine says where the report of a run is.
 func reportLine(dir string) string { return "report: " + filepath.Join(dir, "index.html") }
 
-// maxFindingLines of one variant are printed; the report has them all.
+// maxFindingLines of one check are printed, if they are about the whole run. One email stands for all others.
 const maxFindingLines = 5
 
 // remarks returns what the table does not say of a variant.
@@ -99,11 +99,20 @@ func remarks(sc reports.Scenario, verbose bool) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s fault %s: %s", id, fault.Name, fault.Reason))
 		}
 	}
-	for i, finding := range sc.Findings {
-		if i == maxFindingLines {
-			return append(lines, fmt.Sprintf("  … and %d more findings in %s", len(sc.Findings)-i, id))
+	shown := map[string]int{}
+	rest := sc.FindingCount()
+	for _, finding := range sc.Findings {
+		n := shown[finding.Invariant]
+		repeatsSymptom := n > 0 && finding.Key != ""
+		if repeatsSymptom || n == maxFindingLines {
+			continue
 		}
+		shown[finding.Invariant]++
+		rest--
 		lines = append(lines, findingLine(sc, finding))
+	}
+	if rest > 0 {
+		lines = append(lines, fmt.Sprintf("  … and %d more findings in %s", rest, id))
 	}
 	return lines
 }

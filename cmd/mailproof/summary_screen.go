@@ -41,7 +41,7 @@ func (l lastScreen) print(out io.Writer) {
 	if t.width < screenWidth { // wrapped lines are no reason to show less
 		room += screenLines / 3
 	}
-	head := t.assertions(l.Summary)
+	head := t.causes(l.Summary) + t.assertions(l.Summary)
 	room -= strings.Count(head, "\n")
 	var whole string
 	for n := shownFindings; n > 0; n-- {
@@ -53,7 +53,22 @@ func (l lastScreen) print(out io.Writer) {
 	_, _ = io.WriteString(out, "\n"+head+whole)
 }
 
-// assertions returns the lines that a result begins with.
+// causes returns the lines that a failure begins with: a crash, and then one line for each check that has findings.
+func (s screen) causes(sum reports.Summary) (lines string) {
+	failed := sum.FailedChecks()
+	if len(failed) == 0 {
+		return ""
+	}
+	if first := failed[0]; first.IsCrash() {
+		lines = s.fit(visible.Text("crash: "+first.First.Text)) + "\n"
+	}
+	for _, c := range failed {
+		lines += s.fit(visible.Text(fmt.Sprintf("%s %s", c.First.Verdict, c))) + "\n"
+	}
+	return lines + "\n"
+}
+
+// assertions returns the promises of the system, each beside its limit.
 func (s screen) assertions(sum reports.Summary) (lines string) {
 	for _, a := range sum.Assertions() {
 		line := visible.Text(a.String())
@@ -160,7 +175,7 @@ func (l lastScreen) findings(t screen, n int) (lines []string) {
 	var first []string
 	all := 0
 	for _, sc := range worstFirst(l.Scenarios) {
-		if all += len(sc.Findings); len(sc.Findings) > 0 && len(first) < n {
+		if all += sc.FindingCount(); len(sc.Findings) > 0 && len(first) < n {
 			first = append(first, findingLine(sc, sc.Findings[0]))
 		}
 	}

@@ -28,6 +28,7 @@ func passedRun(t require.TestingT, names []string) reports.Summary {
 		Verdict: verify.Pass, Seed: 4123456789, Seconds: 611, Versions: infra.Versions{Postgres: "15.18 (Debian 15.18-0+deb12u1)", RabbitMQ: "3.10.8", Kafka: "4.3.1"},
 		Search: &reports.Search{Verdict: verify.Pass, Schedules: 15, Emails: 24_000, Faults: 61, Tried: make([]string, 30), Repeated: make([]reports.Repeated, 1)},
 	}
+	sum.Search.Outcomes = verify.Outcomes{Confirmed: 24_000, Delivered: 20_000, Cancelled: 3000, Alerted: 1000, SMS: 900, Duplicates: 120}
 	latency := reports.Latency{N: 1, P95: 12_300}
 	for _, s := range chosen {
 		for _, v := range s.Variants {
@@ -65,7 +66,7 @@ func TestLastScreenOfMakeChaosKeepsTheCombinedTestApart(t *testing.T) {
 	require.Regexp(t, `(?s)The combined test passed.*\n`+strconv.Itoa(len(sum.Scenarios)-1)+` other variants passed`, shown)
 	require.NotContains(t, shown, "…", "no sentence is cut")
 	require.Equal(t, 1, strings.Count(shown, "700 ms†\n"), "the combined test shows the p95 of its assertion")
-	require.Regexp(t, `^✓ duplicates.*\n✓ lost.*\n✓ cancelled but sent.*\n✓ p95 of 1,100.* 700 ms  limit: below 5 s\n`, shown)
+	require.Regexp(t, `^✓ duplicates.*\n✓ lost.*\n✓ claimed and sent after the cancellation was stored.*\n✓ p95 of 1,100.* 700 ms  limit: below 5 s\n`, shown)
 }
 
 func TestLastScreenFitsAndCountsEveryEmailWhateverFails(t *testing.T) {
@@ -138,4 +139,31 @@ func TestSimulatedFiguresStandAboveThoseOfRealServers(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, report(&out, chaosFlags{simulated: "900 simulated schedules"}, "mailproof", t.TempDir(), passedRun(t, []string{"lost-reply"})))
 	require.Regexp(t, `(?s)^\s*900 simulated schedules\n.*real servers.*lost-reply.*\nPASS `, out.String())
+}
+
+func TestAFailureBeginsWithTheCrashAndThenEachCheckWithItsTrueCount(t *testing.T) {
+	t.Parallel()
+	const crash = "notifyd-1 logged a panic: no seat, at system/notify/worker/render.go:42"
+	symptom := verify.Finding{Invariant: "unknown-justified", Verdict: verify.Fail, Key: "ticket:1", Text: "a symptom"}
+	failed := reports.Scenario{
+		Name: "lost-reply", Policy: "at-most-once", Verdict: verify.Fail,
+		Findings:   append(slices.Repeat([]verify.Finding{symptom}, verify.MaxFindings), verify.Finding{Invariant: verify.NoCrash, Verdict: verify.Fail, Text: crash}),
+		Invariants: []reports.Checked{{Name: symptom.Invariant, Findings: 275}},
+	}
+	sum := reports.Summary{Verdict: verify.Fail, Scenarios: []reports.Scenario{failed}}
+	want := "\ncrash: " + crash + "\nfail no-crash: 1 finding in lost-reply/at-most-once\nfail unknown-justified: 275 findings in lost-reply/at-most-once\n\n"
+
+	var chaos strings.Builder
+	require.Error(t, report(&chaos, chaosFlags{simulated: "900 simulated schedules"}, "mailproof", t.TempDir(), sum))
+	require.Regexp(t, "^"+want, chaos.String())
+	require.Equal(t, 1, strings.Count(chaos.String(), symptom.Text))
+	require.Contains(t, chaos.String(), "and 274 more findings")
+
+	var gate strings.Builder
+	sum.Gate = &reports.Gate{}
+	require.NoError(t, decision(&gate, "run", sum, ""))
+	require.Regexp(t, "^"+want, gate.String())
+
+	sum = reports.Summary{Verdict: verify.Fail, Search: &reports.Search{Verdict: verify.Fail, Failed: failed.FailedChecks()}}
+	require.Regexp(t, "^crash: "+crash+"\n.*\nfail unknown-justified: 275 findings in the search\n", screenOf(t, sum))
 }

@@ -1,6 +1,8 @@
 package search
 
 import (
+	"path/filepath"
+
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
@@ -23,7 +25,7 @@ func (s *Search) Report() reports.Search {
 	p := s.progress
 	r := reports.Search{
 		Verdict: p.Verdict(), Schedules: p.Schedules, Idle: p.Idle, Undecided: p.Undecided, Emails: p.Emails, Faults: p.Faults,
-		Tried: []string{}, NotTried: []string{}, Coverage: s.Coverage.Table(s.Monolith), Repeated: s.repeated,
+		Tried: []string{}, NotTried: []string{}, Coverage: s.Coverage.Table(s.Monolith), Repeated: s.repeated, Outcomes: p.Outcomes,
 	}
 	for _, name := range scenarios.ScheduledFaults(s.Monolith) {
 		if s.tried[name] {
@@ -35,6 +37,8 @@ func (s *Search) Report() reports.Search {
 	switch {
 	case s.found != nil:
 		r.Verdict = verify.Fail
+		r.Failed = s.found.Result.FailedChecks()
+		r.Evidence, _ = filepath.Rel(s.Dir, s.found.Dir) // it is below that folder
 	case p.twice != "":
 		r.Reason = "no verdict alone either: " + p.Last
 	case r.Verdict != verify.Pass:

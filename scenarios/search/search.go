@@ -63,7 +63,8 @@ type Progress struct {
 	// decided for another reason.
 	Schedules, Idle, Undecided int
 	Emails, Faults             int
-	Visited, Of                int // fields of the coverage
+	Outcomes                   verify.Outcomes // of the schedules that passed or failed, marketing included
+	Visited, Of                int             // fields of the coverage
 	// GroupsLeft is how many schedules of [Search.EveryGroup] have not run yet.
 	GroupsLeft int
 	// Last says what the last schedule was that could not be decided.
@@ -200,11 +201,13 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 	switch {
 	case failure(&result, "", again):
 		err = errFound
+		p.Outcomes = p.Outcomes.Plus(result.Outcomes).Plus(result.Marketing)
 		if s.found == nil {
 			s.found = &Found{Schedule: schedule, Result: result, Dir: evidenceDir, Failed: 1, Runs: 1}
 		}
 	case result.Verdict == verify.Pass:
 		p.survived += len(schedule.Faults)
+		p.Outcomes = p.Outcomes.Plus(result.Outcomes).Plus(result.Marketing)
 		err = os.RemoveAll(dir)
 	case idle(&result):
 		p.Idle++

@@ -328,7 +328,10 @@ func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
 		if time.Sleep(time.Minute); filepath.Base(dir) == "0002" {
 			return found(verify.Invalid, "on-time"), nil
 		}
-		return reports.Scenario{Verdict: verify.Pass, Faults: []reports.FaultResult{{Name: "reply-lost", Witness: "seen"}, {Name: "reply-late"}}}, nil
+		return reports.Scenario{
+			Verdict: verify.Pass, Faults: []reports.FaultResult{{Name: "reply-lost", Witness: "seen"}, {Name: "reply-late"}},
+			Outcomes: verify.Outcomes{Confirmed: 1, Delivered: 1}, Marketing: verify.Outcomes{Confirmed: 2, Cancelled: 2},
+		}, nil
 	}
 	synctest.Test(t, func(t *testing.T) {
 		_, err := s.Run(t.Context(), 90*time.Second)
@@ -336,9 +339,28 @@ func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
 	})
 	r := s.Report()
 	require.Equal(t, verify.Pass, r.Verdict)
+	passed := r.Schedules - 1
+	require.Equal(t, verify.Outcomes{Confirmed: 3 * passed, Delivered: passed, Cancelled: 2 * passed}, r.Outcomes)
 	require.Equal(t, []string{"reply-lost"}, r.Tried)
 	require.Len(t, r.NotTried, len(scenarios.ScheduledFaults(false))-1)
 	require.Equal(t, []reports.Repeated{{Schedule: "0002", First: found(verify.Invalid, "on-time").Findings[0], Alone: verify.Pass}}, r.Repeated)
+}
+
+func TestTheReportOfAFailedSearchHasItsChecksAndItsEvidence(t *testing.T) {
+	t.Parallel()
+	s := Search{Dir: t.TempDir(), Coverage: Coverage{}}
+	s.CoverageFile = filepath.Join(s.Dir, "coverage.json")
+	s.execute = func(context.Context, scenarios.Schedule, string) (reports.Scenario, error) {
+		result := found(verify.Fail, verify.NoCrash)
+		result.Dir = "variant"
+		return result, nil
+	}
+	_, err := s.Run(t.Context(), time.Hour)
+	require.NoError(t, err)
+	r := s.Report()
+	require.Equal(t, "0001/variant", r.Evidence)
+	require.Len(t, r.Failed, 1)
+	require.True(t, r.Failed[0].IsCrash())
 }
 
 func TestSchedulesStartApart(t *testing.T) {

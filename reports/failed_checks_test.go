@@ -1,0 +1,56 @@
+package reports
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+)
+
+func crashed() Scenario {
+	symptoms := slices.Repeat([]verify.Finding{{Invariant: "quiesced", Verdict: verify.Fail, Text: "a symptom"}}, verify.MaxFindings)
+	return Scenario{
+		Name: "lost-reply", Policy: "at-most-once", Verdict: verify.Fail, Dir: "variant",
+		Findings:   append(symptoms, verify.Finding{Invariant: verify.NoCrash, Verdict: verify.Fail, Text: "no seat, at render.go:42"}),
+		Invariants: []Checked{{Name: "quiesced", Findings: 275}, {Name: verify.NoCrash, Findings: 1}},
+	}
+}
+
+func TestFailedChecksAddUpOverVariantsAndTheSearch(t *testing.T) {
+	t.Parallel()
+	late := Scenario{Name: "late", Verdict: verify.Invalid, Findings: []verify.Finding{{Invariant: "quiesced", Verdict: verify.Invalid}}}
+	skipped := Scenario{Verdict: verify.SkippedRun, Findings: []verify.Finding{{Invariant: "harness", Verdict: verify.SkippedRun}}}
+	s := Summary{Scenarios: []Scenario{late, skipped, crashed()}, Search: &Search{Failed: crashed().FailedChecks()}}
+	var lines []string
+	for _, c := range s.FailedChecks() {
+		lines = append(lines, c.String())
+	}
+	require.Equal(t, []string{
+		"no-crash: 2 findings in lost-reply/at-most-once and 1 more",
+		"all-finished: 551 findings in lost-reply/at-most-once and 2 more",
+	}, lines)
+}
+
+func TestTheReportBeginsWithTheCrashCountsEveryFindingAndLinksTheLogs(t *testing.T) {
+	t.Parallel()
+	search := &Search{Verdict: verify.Pass}
+	search.Add(&Search{Verdict: verify.Fail, Failed: crashed().FailedChecks(), Evidence: "7"}, "monolith")
+	for folder, s := range map[string]Summary{
+		"variant":    {Verdict: verify.Fail, Scenarios: []Scenario{crashed()}},
+		"monolith/7": {Verdict: verify.Fail, Search: search},
+	} {
+		dir := t.TempDir()
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, folder), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, folder, "notifyd-1.log"), []byte("panic"), 0o600))
+		require.NoError(t, Write(dir, s))
+		page := read(t, dir, "index.html")
+		require.Contains(t, page, "The system crashed: no seat, at render.go:42.")
+		require.Regexp(t, `(?s)<h2>Findings.*no seat.*href="`+folder+`/notifyd-1.log".*a symptom.*And 274 more of this check`, page)
+		require.Regexp(t, `(?s)no seat.*a symptom \(and 274 more`, read(t, dir, "summary.md"))
+	}
+	require.Contains(t, read(t, write(t, Summary{Scenarios: []Scenario{crashed()}}), "index.html"), "And 251 more;")
+}

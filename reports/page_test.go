@@ -1,0 +1,72 @@
+package reports
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/verify"
+)
+
+func pageText(t *testing.T, s Summary) string {
+	t.Helper()
+	page := read(t, write(t, s), "index.html")
+	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page, " ")), " ")
+}
+
+func TestACardAccountsForAllItsEmails(t *testing.T) {
+	t.Parallel()
+	s := chaosRun()
+	s.Scenarios = s.Scenarios[:1]
+	sc := &s.Scenarios[0]
+	sc.Marketing = verify.Outcomes{Confirmed: 2000, Delivered: 220, Cancelled: 1780}
+	sc.PostfixLog.SentAgain = 99
+	sc.Faults = []FaultResult{{Name: "kill", Count: 1}}
+	_, card, found := strings.Cut(pageText(t, s), "combined test, whole-flood")
+	require.True(t, found, "the card has the name that the table has")
+	require.Contains(t, card, "945 confirmed 870 delivered 75 cancelled 0 alerted 0 lost")
+	require.Contains(t, card, "2,000 confirmed 220 delivered 1,780 cancelled 0 alerted 0 lost")
+	require.Contains(t, card, "had 99 emails sent again")
+	require.Contains(t, card, "took effect 1 time ")
+}
+
+func TestAPassingReportDefinesEachCheckOnce(t *testing.T) {
+	t.Parallel()
+	s := chaosRun()
+	for i, statement := range []string{"The exact wording.", "The exact wording.", "Only the recipient."} {
+		s.Scenarios[i].Invariants = []Checked{{Name: "content", Statement: statement}}
+	}
+	page := read(t, write(t, s), "index.html")
+	require.Equal(t, 1, strings.Count(page, "The exact wording."))
+	require.Regexp(t, `(?s)href="#check-0".*href="#check-0".*href="#check-1".*id="check-1".*Only the recipient`, page)
+}
+
+func TestTheSearchGivesItsOutcomesAndItsMatrixHasItsOwnPage(t *testing.T) {
+	t.Parallel()
+	s := chaosRun()
+	s.Search = &Search{
+		Verdict: verify.Pass, Schedules: 2, Emails: 100, Dir: "../search/7", Coverage: "kill <matrix>",
+		Outcomes: verify.Outcomes{Confirmed: 100, Delivered: 90, Cancelled: 7, Alerted: 3, SMS: 5, Duplicates: 4},
+	}
+	dir := write(t, s)
+	page := read(t, dir, "index.html")
+	for _, output := range []string{page, read(t, dir, "summary.md"), strings.Join(s.Conclusion(), " ")} {
+		require.Regexp(t, "100 emails and SMS .* ended as 90 delivered, 7 cancelled, 3 alerted, 0 lost; duplicates: 4 allowed", output)
+		require.NotContains(t, output, "matrix")
+	}
+	require.Contains(t, page, `href="search.html"`)
+	require.NotContains(t, page, "../search/7", "a search that passed keeps no evidence there")
+	require.Contains(t, read(t, dir, "search.html"), "kill &lt;matrix&gt;")
+
+	s.Search.Outcomes.Lost = 2
+	require.Equal(t, Assertion{"lost: missing without an alert", "2", "0", false}, s.Assertions()[1])
+}
+
+func TestACountThatIncludesSMSSaysSo(t *testing.T) {
+	t.Parallel()
+	s := chaosRun()
+	s.Scenarios[2].Outcomes.SMS = 5
+	require.Contains(t, pageText(t, s), "605 emails and SMS undelivered")
+}
