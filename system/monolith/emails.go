@@ -96,6 +96,7 @@ func (s *Service) commitClaims(ctx context.Context, ids []uuid.UUID) (won []deli
 		return nil, err
 	}
 	s.unsure = uuid.New()
+	s.unsureRows = nil
 	err = pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
 		emails := s.emails.On(tx)
 		claims, err := emails.ClaimEach(ctx, ids, s.unsure)
@@ -105,6 +106,7 @@ func (s *Service) commitClaims(ctx context.Context, ids []uuid.UUID) (won []deli
 		orders := make([]string, len(claims))
 		for i, c := range claims {
 			orders[i] = c.Row.BookingID
+			s.unsureRows = append(s.unsureRows, c.Row.ID)
 		}
 		rows, _ := tx.Query(ctx, standingSQL, orders) // CollectRows returns its error
 		standing, err := pgx.CollectRows(rows, pgx.RowTo[string])
@@ -126,10 +128,17 @@ func (s *Service) commitClaims(ctx context.Context, ids []uuid.UUID) (won []deli
 	return won, err
 }
 
+// awaitClaimSQL waits for the end of the transaction that has claimed the rows. While its commit hangs, nobody sees its claims.
+const awaitClaimSQL = `-- await_claim
+SELECT FROM notifications WHERE id = ANY($1::uuid[]) FOR SHARE`
+
 // giveBack ends the claims whose reply was lost.
 func (s *Service) giveBack(ctx context.Context) error {
 	if s.unsure == uuid.Nil {
 		return nil
+	}
+	if _, err := s.pool.Exec(ctx, awaitClaimSQL, s.unsureRows); err != nil {
+		return err
 	}
 	err := s.emails.GiveBack(ctx, s.unsure)
 	if err == nil {

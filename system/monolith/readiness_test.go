@@ -11,8 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/contract"
 )
 
 func TestNotReadyWhilePostgresRefusesOrders(t *testing.T) {
@@ -58,6 +61,31 @@ func TestACommitThatHangsIsAnOutage(t *testing.T) {
 	})
 	standby("")
 	s.eventually("it is ready", isReady)
+}
+
+func TestAClaimWhoseCommitStillHangsIsGivenBack(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, map[string]string{"STATEMENT_TIMEOUT": "1m"})
+	require.NoError(t, pgx.BeginFunc(t.Context(), s.pool, func(tx pgx.Tx) error {
+		_, err := s.Service.place(t.Context(), tx, "o1", contract.EventData{Recipient: "anna@example.test"})
+		return err
+	}))
+	hanging, err := s.pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = hanging.Rollback(context.Background()) }()
+	s.unsure = uuid.New()
+	s.unsureRows = []uuid.UUID{one[uuid.UUID](s, `SELECT id FROM notifications`)}
+	_, err = s.emails.On(hanging).ClaimEach(t.Context(), s.unsureRows, s.unsure)
+	require.NoError(t, err)
+
+	givenBack := make(chan error, 1)
+	go func() { givenBack <- s.giveBack(t.Context()) }()
+	s.eventually("it waits, or has ended", func() bool {
+		return len(givenBack) > 0 || one[int](s, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) > 0
+	})
+	require.NoError(t, hanging.Commit(t.Context()))
+	require.NoError(t, <-givenBack)
+	require.NotEqual(t, "SENDING", one[string](s, `SELECT status::text FROM notifications`))
 }
 
 func TestLongAReadOnlyDatabaseReachesTheWebhookAndThePage(t *testing.T) {
