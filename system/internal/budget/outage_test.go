@@ -63,7 +63,8 @@ func TestAFailureOfTheAccountPausesEveryProcessUntilProbesStopFailing(t *testing
 			require.True(t, request(other, Lookup, time.Second, ok))
 			require.False(t, request(other, Urgent, 9*time.Second, ok))
 			require.Contains(t, other.PauseReason(Ticket), "paused")
-			require.True(t, request(other, Ticket, 2*time.Second, ok), "a probe")
+			require.True(t, request(other, Ticket, 2*time.Second, Reply{Kind: Unused}))
+			require.True(t, request(other, Ticket, time.Second, ok), "a probe")
 			require.False(t, request(reported, Ticket, 5*time.Second, ok), "only one")
 		}
 		require.Equal(t, 100, sentWithin(other, Ticket, 20*time.Second))
