@@ -170,7 +170,7 @@ var cases = []testCase{
 	{file: "retry-budget/sleeps", verdict: verify.SkippedRun, says: "nothing shows that the retries follow", faults: []string{"long-outage: skipped"}},
 	{file: "reminder-window-missed", verdict: verify.Fail, says: "gives-up-in-outage", faults: []string{"long-outage: fail lost=1"}},
 	{file: "reminder-window-missed", fixed: true, verdict: verify.Pass, says: "survives an outage of 4 h", faults: []string{"long-outage: pass"}},
-	{file: "reminder-window-missed/no-outage", verdict: verify.Pass, says: "gives up after", faults: []string{"long-outage: pass"}},
+	{file: "reminder-window-missed/no-outage", verdict: verify.Fail, says: "In an outage of 1 h", faults: []string{"long-outage: fail lost=1"}},
 	{file: "two-recipients", verdict: verify.Fail, says: "raise no error", faults: []string{"partly-rejected: fail lost=1"}},
 	{file: "two-recipients/resends", verdict: verify.Fail, says: "all-recipients-repeated", faults: []string{"partly-rejected: fail avoidable=2"}},
 	{file: "two-recipients/no-rset", verdict: verify.Fail, says: "without RSET", faults: []string{"rejected-once: fail lost=8"}},
