@@ -67,8 +67,8 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 			empty = 0
 		}
 		r.still = time.Duration(now - moved)
-		over := time.Duration(now-start) >= bound ||
-			x.runner.EndStalled && r.still >= x.stallAfter()+x.scenario.System.SweepGrace+x.scenario.relayWait
+		isStalled := x.runner.EndStalled && r.still >= x.stallAfter()+x.scenario.System.SweepGrace+x.scenario.relayWait
+		over := time.Duration(now-start) >= bound || isStalled
 		switch {
 		case empty >= idlePolls+r.polls:
 			r.state = idle

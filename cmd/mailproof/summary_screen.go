@@ -175,7 +175,8 @@ func (l lastScreen) findings(t screen, n int) (lines []string) {
 	var first []string
 	all := 0
 	for _, sc := range worstFirst(l.Scenarios) {
-		if all += sc.FindingCount(); len(sc.Findings) > 0 && len(first) < n {
+		all += sc.FindingCount()
+		if len(sc.Findings) > 0 && len(first) < n {
 			first = append(first, findingLine(sc, sc.Findings[0]))
 		}
 	}

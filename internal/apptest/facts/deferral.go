@@ -19,7 +19,8 @@ func (r *Record) Defers(recipient string) bool {
 
 // BehindDeferral reports whether a customer got no attempt while another address was deferred.
 func (r *Run) BehindDeferral(customer string) bool {
-	return r.Deferral != nil && r.Deferral.Until == 0 && !r.Defers(customer) && len(r.AttemptsTo[customer]) == 0
+	isDeferring := r.Deferral != nil && r.Deferral.Until == 0
+	return isDeferring && !r.Defers(customer) && len(r.AttemptsTo[customer]) == 0
 }
 
 // CirclesAtDeferral reports whether the deferred address was tried again and again since any other email first arrived.

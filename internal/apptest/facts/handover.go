@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"mailproof/fakes/smtp"
 	"mailproof/harness/targets/application"
 	"mailproof/internal/apptest/record"
 )
@@ -81,7 +80,8 @@ func (r *Run) fitsLine(d Delivery, line record.Line) bool {
 		return line.Name == d.Email.Subject || line.Name == d.Mark
 	}
 	isKey := func(a Attempt) bool { return r.SameEmail && a.Key == line.Name }
-	return line.Name == d.Promise.Subject || line.Name == d.mark || d.kind.Fits(Shape(line.Name)) || slices.ContainsFunc(r.AttemptsOf(d), isKey)
+	isSubject := line.Name == d.Promise.Subject || d.kind.Fits(Shape(line.Name))
+	return isSubject || line.Name == d.mark || slices.ContainsFunc(r.AttemptsOf(d), isKey)
 }
 
 // justifiesHandover reports whether the address of a missing email was rejected for good, or its outcome could not be known.
@@ -106,7 +106,7 @@ func (r *Run) justifiesHandover(d Delivery) bool {
 // replyLost reports whether a sender may have transmitted a whole email, and got no reply. It has not lost one that it
 // did not await after SIGTERM.
 func (r *Run) replyLost(a Attempt) bool {
-	beforeData := !a.HTTP() && (a.Stage == string(smtp.StageMail) || a.Stage == string(smtp.StageRcpt))
+	beforeData := !a.HTTP() && (a.Stage == "mail" || a.Stage == "rcpt")
 	abandoned := r.Happened(a.From, cmp.Or(a.To, r.Closed), Terminated)
 	return !beforeData && !abandoned && !r.GotReply(a)
 }

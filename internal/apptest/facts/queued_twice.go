@@ -24,7 +24,8 @@ func (r *Run) QueuedTwice(earlier []Attempt, second Attempt) bool {
 	return !slices.ContainsFunc(r.Cases, func(c Case) bool {
 		// A case can lose the record of one copy. The faults of a schedule overlap, and cause theirs in any order.
 		spent := !r.chained && len(earlier) > 1 && first.From >= c.From
-		return !spent && c.From <= second.From && r.wasUnrecorded(first, c) && r.mayLoseRecord(c, first)
+		lostRecord := r.wasUnrecorded(first, c) && r.mayLoseRecord(c, first)
+		return !spent && c.From <= second.From && lostRecord
 	})
 }
 
@@ -38,7 +39,8 @@ func (r *Run) senderInterrupted(first, second Attempt) bool {
 		return r.ReplyOrSenderLost(first, second) || r.Happened(first.From, second.From, Paused)
 	}
 	end, ended := r.EndOfSender(first)
-	return ended && end.Crashed() && end.At <= second.From && r.wasUnrecorded(first, Case{Case: faults.Case{From: end.At}})
+	crashedBefore := ended && end.Crashed() && end.At <= second.From
+	return crashedBefore && r.wasUnrecorded(first, Case{Case: faults.Case{From: end.At}})
 }
 
 // wasUnrecorded reports whether the send of an attempt may not have been recorded when a case began.

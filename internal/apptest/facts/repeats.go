@@ -116,7 +116,12 @@ func (m *Model) promisesOfFirst(p record.Repeat, listed []Promise) []Promise {
 // promisesOfSecond returns the emails of a returning customer's new order.
 func (m *Model) promisesOfSecond(r *Record, p record.Repeat, listed []Promise) (all []Promise) {
 	for _, next := range ofKinds(m.promisesTo(p.InPlaceOf, !r.Owes(p)), listed) {
-		next.Recipient, next.second, next.twin, next.FixedSubject, next.mark, next.Form = p.Email, true, true, false, "", ""
+		next.Recipient = p.Email
+		next.second = true
+		next.twin = true
+		next.FixedSubject = false
+		next.mark = ""
+		next.Form = ""
 		all = append(all, next)
 	}
 	return all

@@ -152,7 +152,8 @@ func (r *Run) HalfDone() (customers []string) {
 		committed = append(committed, c.Committed...)
 	}
 	for _, o := range r.Orders {
-		if r.unconfirmed(o) && slices.Contains(committed, o.Email) && len(r.Emails[o.Email]) == 0 && !r.handedOverTo(o.Email) {
+		isSilent := len(r.Emails[o.Email]) == 0 && !r.handedOverTo(o.Email)
+		if r.unconfirmed(o) && slices.Contains(committed, o.Email) && isSilent {
 			customers = append(customers, o.Email)
 		}
 	}

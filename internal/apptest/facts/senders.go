@@ -85,7 +85,8 @@ func Dropped(c Connection) bool {
 func (r *Run) BrokeAfterReply(a Attempt) bool {
 	c, _ := r.ConnectionOf(a)
 	later := func(b Attempt) bool { return b.Session == a.Session && b.Stored && b.From >= a.To }
-	return !a.HTTP() && r.GotReply(a) && Dropped(c) && !slices.ContainsFunc(r.Attempts, later)
+	acceptedOverSMTP := !a.HTTP() && r.GotReply(a)
+	return acceptedOverSMTP && Dropped(c) && !slices.ContainsFunc(r.Attempts, later)
 }
 
 // DialogueOf returns the lines of an attempt's connection that belong to it. Those of the first attempt begin with the

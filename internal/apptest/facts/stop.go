@@ -55,7 +55,8 @@ func (r *Run) lastBreak() (at int64) {
 // else explains that no attempt follows, or if the record cannot show that no connection did.
 func (r *Run) lastMailFault() int64 {
 	noFault := r.FaultFree() || r.Witness == ""
-	explained := r.Silence != nil || len(r.Excused) > 0 || r.Flood != nil || r.Deferral != nil
+	refusesAddress := len(r.Excused) > 0 || r.Deferral != nil
+	explained := r.Silence != nil || r.Flood != nil || refusesAddress
 	unseen := len(r.Connections) == 0 || len(r.Attempts) == 0
 	if noFault || explained || unseen {
 		return 0

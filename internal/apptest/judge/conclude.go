@@ -178,7 +178,8 @@ func (t test) summary(result reports.Application) string {
 	if f, _ := facts.Find(result.Faults, func(f reports.ApplicationFault) bool { return f.Name == facts.LongOutage }); f.Verdict == verify.Pass && f.Arrived+f.Lost+f.Late+f.HandedOver < f.Expected && result.Verdict == verify.Pass {
 		text = append(text, f.Notes[0]) // that it gives up
 	}
-	if text = union(text, t.allowed(), t.handedOver(), t.failedOrders(), t.missedBefore()); len(text) == 0 {
+	text = union(text, t.allowed(), t.handedOver(), t.failedOrders(), t.missedBefore())
+	if len(text) == 0 {
 		return ""
 	}
 	switch {

@@ -30,7 +30,8 @@ func lostInLongOutage(r *facts.Run) []finding {
 		all = append(all, newFinding(r, absent, cause{}, reports.MailNotArrived, o.Reminded, a.Subject, nil))
 	}
 	retriesEnded := facts.Since(r.Closed, o.Last) > 10*o.MaxDelay && (o.Attempts > len(all) || r.PendingJobs() == 0)
-	gaveUp := r.FeltOutage() || o.GaveUpBefore || (r.ClockMoved() && retriesEnded)
+	endedUnderClock := r.ClockMoved() && retriesEnded
+	gaveUp := r.FeltOutage() || o.GaveUpBefore || endedUnderClock
 	for i := range all {
 		f := &all[i]
 		f.cause = because(givesUp, "it was due during the outage")

@@ -180,7 +180,8 @@ func (j *judgement) adviceOnFile(f finding) string {
 
 // mayBeLate reports whether waiting may still bring a missing email.
 func (j *judgement) mayBeLate(f finding) bool {
-	return f.class == absent && j.Silence == nil && !f.id.final() && !f.handedOver && j.PendingJobs() != 0
+	mayStillCome := f.class == absent && !f.id.final() && !f.handedOver
+	return mayStillCome && j.Silence == nil && j.PendingJobs() != 0
 }
 
 // union appends the texts that are neither empty nor there.

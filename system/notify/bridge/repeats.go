@@ -34,7 +34,8 @@ func (p Repeats) Drop(next kafka.Handler) kafka.Handler {
 	}
 	h := next
 	h.Begin = func(ctx context.Context, records []*kgo.Record) (err error) {
-		if dropped, err = p.find(ctx, records); err != nil {
+		dropped, err = p.find(ctx, records)
+		if err != nil {
 			return err
 		}
 		if err := next.Begin(ctx, others(records)); err != nil {
