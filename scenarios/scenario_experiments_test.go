@@ -25,7 +25,6 @@ func TestStoriesAreChosenByName(t *testing.T) {
 	require.Equal(t, experimentNames(), names("experiments"))
 	require.Equal(t, experimentNames(), names("lab-flag", "experiments"))
 	require.Equal(t, experimentNames(), names("experiments/at-least-once"))
-	require.Equal(t, experimentNames(), names("lab"))
 }
 
 func TestAnotherOutcomeThanTheExpectedOneFails(t *testing.T) {

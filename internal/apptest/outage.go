@@ -30,7 +30,7 @@ func (t *tester) tryRequiredOutage(ctx context.Context, f *Fault, first *facts.R
 	}
 	seen := t.model.Read(first)
 	missing := len(seen.Missing())+len(seen.MissedReminders()) > 0
-	skippedRetries := seen.FeltOutage() && first.LongOutage.Rounds > noteRetries
+	skippedRetries := first.LongOutage.Rounds > noteRetries
 	if !missing && !skippedRetries {
 		return first, nil
 	}

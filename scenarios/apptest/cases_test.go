@@ -165,6 +165,7 @@ var cases = []testCase{
 	{file: "retry-budget", verdict: verify.Fail, says: " 4 attempts in at most", faults: []string{"long-outage: fail lost=1"}},
 	{file: "retry-budget", fixed: true, verdict: verify.Pass, says: "survives an outage of 4 h", faults: []string{"long-outage: pass"}},
 	{file: "retry-budget/no-outage", verdict: verify.Fail, says: "In an outage of 1 h", faults: []string{"long-outage: fail lost=1"}},
+	{file: "retry-budget/often", verdict: verify.Fail, says: "In an outage of 1 h", faults: []string{"long-outage: fail lost=1"}},
 	{file: "retry-budget/two-hours", verdict: verify.Pass, says: "To make that a failure, set outage", faults: []string{"long-outage: pass"}},
 	{file: "retry-budget/reminder", verdict: verify.Fail, says: "drops reminders", faults: []string{"long-outage: fail lost=1"}},
 	{file: "retry-budget/sleeps", verdict: verify.SkippedRun, says: "nothing shows that the retries follow", faults: []string{"long-outage: skipped"}},

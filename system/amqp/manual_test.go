@@ -49,7 +49,7 @@ func TestHowItWorksShowsWhatTheCodeDeclares(t *testing.T) {
 
 	var topology amqp.Topology
 	setting, _ := reflect.TypeFor[config.Config]().FieldByName("RetryDelays")
-	for text := range strings.SplitSeq(setting.Tag.Get("envDefault"), ",") {
+	for text := range strings.SplitSeq(setting.Tag.Get("notifyd.envDefault"), ",") {
 		delay, err := time.ParseDuration(text)
 		require.NoError(t, err)
 		topology.TicketDelays = append(topology.TicketDelays, delay)

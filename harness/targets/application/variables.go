@@ -69,8 +69,11 @@ func unsetError(name string, known map[string]string) error {
 			return fmt.Errorf("$%s is not set: add %s to services", name, service)
 		}
 	}
-	return fmt.Errorf("$%s is not set. For a dollar sign itself, write $$. Known are the variables of your shell and $%s",
-		name, strings.Join(slices.Sorted(maps.Keys(known)), " $"))
+	others := ""
+	if len(known) > 0 {
+		others = " and $" + strings.Join(slices.Sorted(maps.Keys(known)), " $")
+	}
+	return fmt.Errorf("$%s is not set. For a dollar sign itself, write $$. Known are the variables of your shell%s", name, others)
 }
 
 // isolated tells a process that it runs in a network of its own.

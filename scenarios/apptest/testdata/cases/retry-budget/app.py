@@ -1,7 +1,7 @@
 """A shop whose worker retries after 1, 2 and 4 minutes, and then gives up. With FIXED=1 it goes on, at least hourly.
 
 RETRIES=n gives up after n retries. REMIND=1 adds a reminder after half an hour, which is dropped when it is an hour late, unless FIXED=1.
-SLEEP=1 retries on a timer in memory. BREAKER=n pauses for n seconds after each ten rejected addresses.
+DELAY=n waits n seconds before each retry. SLEEP=1 retries on a timer in memory. BREAKER=n pauses for n seconds after each ten rejected addresses.
 """
 import os
 import smtplib
@@ -14,6 +14,7 @@ FIXED = os.environ.get("FIXED") == "1"
 REMIND = os.environ.get("REMIND") == "1"
 SLEEP = os.environ.get("SLEEP") == "1"
 RETRIES = int(os.environ.get("RETRIES", "3"))
+DELAY = int(os.environ.get("DELAY", "0"))
 BREAKER = int(os.environ.get("BREAKER", "0"))
 db = sqlite3.connect(os.environ["DATA"] + "/shop.db", timeout=10, isolation_level=None)
 
@@ -44,7 +45,7 @@ def work() -> None:
                 if SLEEP:
                     time.sleep(2**attempts)
                 if FIXED or REMIND or SLEEP or attempts < RETRIES:
-                    delay = 0 if SLEEP else min(60 * 2**attempts, 3600)
+                    delay = 0 if SLEEP else DELAY or min(60 * 2**attempts, 3600)
                     db.execute("UPDATE emails SET attempts = attempts + 1, due = ? WHERE id = ?", [time.time() + delay, row])
                     continue
             db.execute("DELETE FROM emails WHERE id = ?", [row])

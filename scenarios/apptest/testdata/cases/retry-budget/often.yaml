@@ -1,0 +1,7 @@
+env: {DATA: $RUN_DIR, RETRIES: "40", DELAY: "3"}
+prepare: python3 app.py migrate
+processes:
+  worker: exec python3 app.py work
+order: python3 app.py order $N $EMAIL
+quiet: 2s
+within: 15s
