@@ -23,7 +23,7 @@ func (f *filename) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// check refuses an attachment unless its content or its path holds a file.
+// check refuses an attachment unless its content or its path holds a file, of a type that Resend sends.
 func (a attachment) check() *APIError {
 	size := a.size()
 	wellFormed := true
@@ -34,6 +34,9 @@ func (a attachment) check() *APIError {
 	}
 	refusal := must(422, "invalid_attachment")
 	switch {
+	case isUnsupportedFile(string(a.Filename)):
+		return refusal.saying("The type of the attachment %q is not supported. "+
+			"The status is the fake's: Resend may accept the request and fail the email later.", a.Filename)
 	case size > 0, isHTTPURL(a.Path):
 		return nil
 	case !wellFormed:
@@ -42,6 +45,12 @@ func (a attachment) check() *APIError {
 		return refusal.saying("The `path` of an attachment must be an HTTP or HTTPS URL. Send a local file as `content`.")
 	}
 	return refusal
+}
+
+// isUnsupportedFile follows https://resend.com/docs/knowledge-base/what-attachment-types-are-not-supported,
+// which has the list of SES, except for .ade.
+func isUnsupportedFile(name string) bool {
+	return dialect.SESForbidsFile(name) && !strings.EqualFold(path.Ext(name), ".ade")
 }
 
 func isHTTPURL(text string) bool {

@@ -23,6 +23,7 @@ const (
 	maxBatch       = 100
 	maxSchedule    = 30 * 24 * time.Hour
 	maxTag         = 256
+	maxTags        = 75 // as https://github.com/namuh-eng/opensend/issues/243 quotes Resend's documentation
 	maxKey         = 256
 )
 
@@ -310,6 +311,13 @@ func checkAddress(field, a string) *APIError {
 }
 
 func checkContents(m *mail) *APIError {
+	// https://github.com/triggerdotdev/trigger.dev/issues/1745, https://github.com/airwaylab-app/airwaylab/pull/875
+	if strings.ContainsAny(m.Subject, "\r\n") {
+		return must(422, "validation_error").saying("The `\\n` is not allowed in the `subject` field.")
+	}
+	if len(m.Tags) > maxTags {
+		return must(422, "validation_error").saying("The email has %d tags, the limit is %d.", len(m.Tags), maxTags)
+	}
 	headers := len(m.Subject) + len(m.templateID())
 	for _, t := range m.Tags {
 		headers += len(t.Name) + len(t.Value)

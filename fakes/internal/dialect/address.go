@@ -4,7 +4,9 @@ import (
 	"io"
 	"mime"
 	"net/mail"
+	"slices"
 	"strings"
+	"unicode"
 )
 
 // addresses reads names in any charset, because only the addresses are used.
@@ -32,6 +34,24 @@ func isAddress(s string) bool {
 	}
 	const special = " \t,;<>@"
 	return !strings.ContainsAny(s[at+1:], special) && (s[0] == '"' || !strings.ContainsAny(s[:at], special))
+}
+
+// splitAtDomain returns the two parts of a bare address. Without an @, all of it is the local part.
+func splitAtDomain(address string) (local, domain string) {
+	at := strings.LastIndexByte(address, '@')
+	if at < 0 {
+		return address, ""
+	}
+	return address[:at], address[at+1:]
+}
+
+// hasStrayDot reports whether a part of an address has a dot at an end, or two in a row (RFC 5322 3.2.3).
+func hasStrayDot(part string) bool {
+	return !strings.HasPrefix(part, `"`) && slices.Contains(strings.Split(part, "."), "")
+}
+
+func isASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(c rune) bool { return c > unicode.MaxASCII })
 }
 
 // named writes an address with its name, if it has one.

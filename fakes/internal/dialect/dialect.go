@@ -53,7 +53,7 @@ type endpoint struct {
 // failure is an error of a provider. In its text, {to} stands for the recipients.
 type failure struct {
 	status int
-	name   string // or number
+	name   string // or number; at SendGrid, the field that is wrong
 	text   string
 }
 

@@ -10,9 +10,15 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
-const mailgunRecipients = 1000
+const (
+	mailgunRecipients  = 1000
+	mailgunOptionsSize = 16 << 10 // https://documentation.mailgun.com/en/latest/api-sending.html
+	mailgunTags        = 10       // https://help.mailgun.com/hc/en-us/articles/34389096824219-Tags
+	mailgunTagLength   = 128      // https://documentation.mailgun.com/docs/mailgun/user-manual/tracking-messages/track-tagging
+)
 
 var (
 	mailgunPath     = regexp.MustCompile(`^/v3/([^/]+)/messages(\.mime)?$`)
@@ -83,7 +89,8 @@ func readMailgun(r *request, body []byte) (*send, *failure) {
 		newID: func() string { return id },
 		reply: func() answer { return asJSON(http.StatusOK, object{"id": id, "message": "Queued. Thank you."}) },
 	}
-	if m.failure = checkMailgun(r, m); m.failure == nil && form.Get("recipient-variables") != "" {
+	m.failure = cmp.Or(checkMailgun(r, m), checkMailgunOptions(r, form))
+	if m.failure == nil && form.Get("recipient-variables") != "" {
 		s.messages, problem = mailgunBatch(r, m, form.Get("recipient-variables"))
 	}
 	return s, problem
@@ -145,19 +152,43 @@ func checkMailgun(r *request, m *Message) *failure {
 	if m.template != "" { // it may have a sender of its own
 		checked.From = cmp.Or(m.From, "template@mailgun.invalid")
 	}
-	switch address, wrong := checked.wrongAddress(); {
+	switch {
 	case checked.From == "":
 		return r.invalid("from parameter is missing")
 	case len(m.To) == 0:
 		return r.invalid("to parameter is missing")
 	case m.count() > mailgunRecipients:
 		return r.invalid("too many recipients, the limit is %d", mailgunRecipients)
-	case wrong && address == m.From:
-		return r.invalid("from parameter is not a valid address. please check documentation")
-	case wrong:
-		return r.invalid("to parameter is not a valid address. please check documentation")
 	case !m.hasBody() && len(m.Attachments) == 0:
 		return r.invalid("Need at least one of 'text', 'html', 'amp-html' or 'template' parameters specified")
+	}
+	// Addresses must have the syntax of RFC 5322: https://documentation.mailgun.com/en/latest/api-sending.html.
+	for _, f := range checked.addressFields() {
+		for _, address := range f.list {
+			local, domain := splitAtDomain(bare(address))
+			if !isAddress(bare(address)) || hasStrayDot(local) || hasStrayDot(domain) {
+				return r.invalid("%s parameter is not a valid address. please check documentation", strings.ToLower(f.name))
+			}
+		}
+	}
+	return nil
+}
+
+func checkMailgunOptions(r *request, form url.Values) *failure {
+	size := 0
+	for field, values := range form {
+		if prefix, _, _ := strings.Cut(field, ":"); slices.Contains([]string{"o", "h", "v"}, prefix) {
+			size += len(field) + len(strings.Join(values, ""))
+		}
+	}
+	tags := form["o:tag"]
+	switch {
+	case size > mailgunOptionsSize:
+		return r.invalid("Send options (parameters starting with o:, h:, or v:) are limited to 16 kB total")
+	case len(tags) > mailgunTags:
+		return r.invalid("too many tags, the limit is %d", mailgunTags)
+	case slices.ContainsFunc(tags, func(tag string) bool { return utf8.RuneCountInString(tag) > mailgunTagLength }):
+		return r.invalid("a tag is too long, the limit is %d characters", mailgunTagLength)
 	}
 	return nil
 }

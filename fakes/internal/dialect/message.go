@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"maps"
 	"net/textproto"
+	"path"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"mailproof/fakes/decode"
@@ -25,7 +27,8 @@ type Message struct {
 	template string    // one that the provider keeps; the fake knows only its name
 	data     variables // for it
 	sms      bool
-	raw      []byte // as the client wrote it, in place of the fields
+	raw      []byte   // as the client wrote it, in place of the fields
+	rawFiles []string // the names of its attachments
 
 	failure    *failure // why it is not sent
 	wait       time.Duration
@@ -61,7 +64,12 @@ func (m *Message) addHeaders(list ...header) {
 
 // setRaw makes m an email that the client wrote. Its headers name the sender and the recipients, where m has none yet.
 func (m *Message) setRaw(raw []byte) {
-	m.raw, m.Headers = raw, decode.Email(raw).Header
+	email := decode.Email(raw)
+	m.raw = raw
+	m.Headers = email.Header
+	for _, a := range email.Attachments {
+		m.rawFiles = append(m.rawFiles, a.Name)
+	}
 	m.From, m.Subject = cmp.Or(m.From, m.Headers.Get("From")), decode.Header(m.Headers.Get("Subject"))
 	if m.count() == 0 {
 		m.To, m.Cc, m.Bcc = headerAddresses(m.Headers["To"]), headerAddresses(m.Headers["Cc"]), headerAddresses(m.Headers["Bcc"])
@@ -79,15 +87,28 @@ func (m *Message) size() int {
 	return n
 }
 
-// wrongAddress returns the first sender or recipient that is no address.
-func (m *Message) wrongAddress() (string, bool) {
-	for _, a := range slices.Concat([]string{m.From}, m.To, m.Cc, m.Bcc) {
-		if !isAddress(bare(a)) {
-			return a, true
-		}
-	}
-	return "", false
+type addressField struct {
+	name string
+	list []string
 }
+
+func (m *Message) addressFields() []addressField {
+	return []addressField{{"From", []string{m.From}}, {"To", m.To}, {"Cc", m.Cc}, {"Bcc", m.Bcc}, {"Reply-To", m.ReplyTo}}
+}
+
+func (m *Message) fileNames() []string {
+	names := slices.Clone(m.rawFiles)
+	for _, a := range m.Attachments {
+		names = append(names, a.Name)
+	}
+	return names
+}
+
+// extension is that of a file's name, in lower case and without its dot.
+func extension(name string) string { return strings.ToLower(strings.TrimPrefix(path.Ext(name), ".")) }
+
+// utf16Length counts characters as Twilio and Postmark do.
+func utf16Length(text string) int { return len(utf16.Encode([]rune(text))) }
 
 func (m *Message) hasBody() bool {
 	return m.Text != "" || m.HTML != "" || m.template != "" || m.raw != nil

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"regexp"
@@ -37,6 +38,7 @@ func postmark() *Dialect {
 		others: []failure{
 			{422, "400", "The 'From' address you supplied is not a Sender Signature on your account."},
 			{422, "405", "Your account has run out of credits."},
+			{422, "411", "Forbidden attachment type."},
 			{422, "1101", "The template associated with this request is not valid or was not found."},
 		},
 		refuse: func(_ *request, f failure, _ time.Duration) answer { return asJSON(f.status, postmarkError(f)) },
@@ -67,6 +69,8 @@ type postmarkEmail struct {
 	TemplateID                  json.RawMessage // a number, with or without quotes
 	TemplateAlias               string
 	TemplateModel               variables
+	Tag                         string
+	Metadata                    variables
 	Headers                     []header
 	Attachments                 []struct {
 		Name, ContentType, ContentID string
@@ -75,10 +79,11 @@ type postmarkEmail struct {
 	Messages []postmarkEmail // of a batch with templates, or a bulk request
 }
 
-func (e postmarkEmail) message() *Message {
+func (e postmarkEmail) message(r *request) *Message {
 	m := &Message{
 		From: e.From, To: splitAddresses(e.To), Cc: splitAddresses(e.Cc), Bcc: splitAddresses(e.Bcc), ReplyTo: splitAddresses(e.ReplyTo),
 		Subject: e.Subject, Text: e.TextBody, HTML: e.HTMLBody, template: e.TemplateAlias, data: e.TemplateModel,
+		failure: e.check(r),
 	}
 	if id := strings.Trim(string(e.TemplateID), `"`); id != "" && id != "null" && id != "0" {
 		m.template = id
@@ -95,7 +100,7 @@ func readPostmark(r *request, body []byte) (*send, *failure) {
 	if problem := r.readJSON(body, &e); problem != nil {
 		return nil, problem
 	}
-	s := postmarkSend(r, e.message())
+	s := postmarkSend(r, e.message(r))
 	s.reply = func() answer { return asJSON(http.StatusOK, postmarkResult(r, s, s.messages[0])) }
 	return s, nil
 }
@@ -114,7 +119,7 @@ func readPostmarkBatch(r *request, body []byte) (*send, *failure) {
 	}
 	var all []*Message
 	for _, e := range batch.Messages {
-		all = append(all, e.message())
+		all = append(all, e.message(r))
 	}
 	s := postmarkSend(r, all...)
 	s.batch, s.reply = true, func() answer {
@@ -136,10 +141,12 @@ func readPostmarkBulk(r *request, body []byte) (*send, *failure) {
 	if n := len(bulk.Messages); n == 0 || n > postmarkBulk {
 		return nil, r.invalid("A bulk request needs 1 to %d Messages.", postmarkBulk)
 	}
-	common := bulk.message()
+	common := bulk.message(r)
 	var all []*Message
 	for _, e := range bulk.Messages {
-		m, own := *common, e.message()
+		m := *common
+		own := e.message(r)
+		m.failure = cmp.Or(m.failure, own.failure)
 		m.To, m.Cc, m.Bcc, m.data = own.To, own.Cc, own.Bcc, own.data
 		m.addHeaders(e.Headers...)
 		if !r.room.takeCopy(&m) {
@@ -157,18 +164,7 @@ func readPostmarkBulk(r *request, body []byte) (*send, *failure) {
 
 func postmarkSend(r *request, all ...*Message) *send {
 	for _, m := range all {
-		switch address, wrong := m.wrongAddress(); {
-		case m.count() == 0:
-			m.failure = r.invalid("Zero recipients specified")
-		case m.count() > postmarkRecipients:
-			m.failure = r.invalid("Exceeded the maximum of %d recipients per message.", postmarkRecipients)
-		case wrong && address == m.From:
-			m.failure = r.invalid("Invalid 'From' address: '%s'.", address)
-		case wrong:
-			m.failure = r.invalid("Error parsing 'To': Illegal email address '%s'. It must contain the '@' symbol.", address)
-		case !m.hasBody():
-			m.failure = r.invalid("Provide either email TextBody or HtmlBody or both.")
-		}
+		m.failure = cmp.Or(m.failure, checkPostmark(r, m))
 	}
 	return &send{messages: all, test: r.R.Header.Get(postmarkToken) == postmarkTestToken, newID: r.set.core.Random.UUID}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -34,7 +33,7 @@ func sendGrid() *Dialect {
 			503: {503, "", "service unavailable"},
 		},
 		refuse: func(r *request, f failure, wait time.Duration) answer {
-			x := asJSON(f.status, object{"errors": []object{{"message": f.text, "field": nil, "help": nil}}})
+			x := asJSON(f.status, object{"errors": []object{{"message": f.text, "field": orNull(f.name), "help": nil}}})
 			return withReset(x, time.Now(), wait, time.Time.Unix)
 		},
 	}
@@ -44,9 +43,10 @@ type sendGridAddress struct{ Email, Name string }
 
 // sendGridFields are those that a personalization may have in place of the request's.
 type sendGridFields struct {
-	From    sendGridAddress
-	Subject string
-	Headers variables
+	From       sendGridAddress
+	Subject    string
+	Headers    variables
+	CustomArgs variables `json:"custom_args"`
 }
 
 type sendGridPersonalization struct {
@@ -56,19 +56,30 @@ type sendGridPersonalization struct {
 	Data          variables `json:"dynamic_template_data"`
 }
 
+type sendGridAttachment struct {
+	Content           []byte
+	Type, Disposition string
+	Filename          *string
+	ContentID         string `json:"content_id"`
+}
+
+func (a sendGridAttachment) name() string {
+	if a.Filename == nil {
+		return ""
+	}
+	return *a.Filename
+}
+
 type sendGridRequest struct {
 	sendGridFields
 	Personalizations []sendGridPersonalization
 	ReplyTo          sendGridAddress   `json:"reply_to"`
 	ReplyToList      []sendGridAddress `json:"reply_to_list"`
 	TemplateID       string            `json:"template_id"`
+	Categories       []string
 	Content          []struct{ Type, Value string }
-	Attachments      []struct {
-		Content        []byte
-		Type, Filename string
-		ContentID      string `json:"content_id"`
-	}
-	MailSettings struct {
+	Attachments      []sendGridAttachment
+	MailSettings     struct {
 		SandboxMode struct{ Enable bool } `json:"sandbox_mode"`
 	} `json:"mail_settings"`
 }
@@ -99,12 +110,13 @@ func readSendGrid(r *request, body []byte) (*send, *failure) {
 	id := base64.RawURLEncoding.EncodeToString(r.set.core.Random.Bytes(16))
 	s := &send{test: q.MailSettings.SandboxMode.Enable, newID: func() string { return id }}
 	common := q.common()
-	for _, p := range q.Personalizations {
+	commonProblem := q.check()
+	for i, p := range q.Personalizations {
 		m := q.personalize(r, common, p)
 		if !r.room.takeCopy(m) {
 			break
 		}
-		m.failure = checkSendGrid(r, m)
+		m.failure = cmp.Or(commonProblem, q.checkPersonalization(i, m))
 		s.messages = append(s.messages, m)
 	}
 	s.reply = func() answer {
@@ -124,7 +136,7 @@ func (q *sendGridRequest) common() Message {
 		m.ReplyTo = sendGridList(q.ReplyTo)
 	}
 	for _, c := range q.Content {
-		switch kind, _, _ := strings.Cut(strings.ToLower(c.Type), ";"); kind {
+		switch strings.ToLower(c.Type) {
 		case "text/plain":
 			m.Text = c.Value
 		case "text/html":
@@ -134,7 +146,7 @@ func (q *sendGridRequest) common() Message {
 		}
 	}
 	for _, a := range q.Attachments {
-		m.Attachments = append(m.Attachments, Attachment{Name: a.Filename, Type: a.Type, ID: a.ContentID, Data: a.Content})
+		m.Attachments = append(m.Attachments, Attachment{Name: a.name(), Type: a.Type, ID: a.ContentID, Data: a.Content})
 	}
 	return m
 }
@@ -153,27 +165,4 @@ func (q *sendGridRequest) personalize(r *request, m Message, p sendGridPersonali
 	}
 	r.substitute(&m, p.Substitutions)
 	return &m
-}
-
-func checkSendGrid(r *request, m *Message) *failure {
-	var all []string
-	for _, a := range slices.Concat(m.To, m.Cc, m.Bcc) {
-		all = append(all, strings.ToLower(bare(a)))
-	}
-	slices.Sort(all)
-	switch address, wrong := m.wrongAddress(); {
-	case m.From == "":
-		return r.invalid("The from object must be provided for every email send.")
-	case len(m.To) == 0:
-		return r.invalid("The to array is required for all personalization objects, and must have at least one email object with a valid email address.")
-	case wrong:
-		return r.invalid("Does not contain a valid address: %s", address)
-	case len(slices.Compact(all)) < m.count():
-		return r.invalid("Each email address in the personalization block should be unique between to, cc, and bcc.")
-	case m.Subject == "" && m.template == "":
-		return r.invalid("The subject is required, unless a template or every personalization has one.")
-	case !m.hasBody():
-		return r.invalid("Unless a valid template_id is provided, the content parameter is required.")
-	}
-	return nil
 }

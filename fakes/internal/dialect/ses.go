@@ -66,12 +66,14 @@ func routeSESv2(r *request) endpoint {
 }
 
 type sesRequest struct {
-	FromEmailAddress string
-	ReplyToAddresses []string
-	Destination      sesDestination
-	Content          sesContent
-	DefaultContent   sesContent
-	BulkEmailEntries []struct {
+	FromEmailAddress            string
+	ReplyToAddresses            []string
+	Destination                 sesDestination
+	Content                     sesContent
+	DefaultContent              sesContent
+	EmailTags, DefaultEmailTags []sesTag
+	BulkEmailEntries            []struct {
+		ReplacementTags         []sesTag
 		Destination             sesDestination
 		ReplacementHeaders      []header
 		ReplacementEmailContent struct {
@@ -86,7 +88,7 @@ type sesContent struct {
 	Raw    *struct{ Data []byte }
 	Simple *struct {
 		sesExtras
-		Subject struct{ Data string }
+		Subject struct{ Data *string }
 		Body    struct{ Text, HTML struct{ Data string } }
 	}
 	Template *sesTemplate
@@ -106,7 +108,8 @@ type sesExtras struct {
 	}
 }
 
-func (e sesExtras) addTo(m *Message) {
+func (e sesExtras) addTo(r *request, m *Message) {
+	m.failure = cmp.Or(m.failure, checkSESHeaders(r, e.Headers))
 	m.addHeaders(e.Headers...)
 	for _, a := range e.Attachments {
 		m.Attachments = append(m.Attachments, Attachment{Name: a.FileName, Type: a.ContentType, ID: a.ContentID, Data: a.RawContent})
@@ -119,10 +122,11 @@ func (q sesRequest) message(d sesDestination) *Message {
 
 // apply makes m an email of the template. own is data of this email alone.
 func (t *sesTemplate) apply(r *request, m *Message, own string) {
-	t.addTo(m)
+	t.addTo(r, m)
 	data, problem := r.readVariables("Template data", t.TemplateData)
 	replacement, ownProblem := r.readVariables("Replacement template data", own)
-	m.failure, data = cmp.Or(problem, ownProblem), replacement.over(data)
+	m.failure = cmp.Or(m.failure, problem, ownProblem)
+	data = replacement.over(data)
 	if c := t.TemplateContent; c != nil {
 		m.Subject, m.Text, m.HTML = c.Subject, c.Text, c.HTML
 		m.addHeaders(header{"X-Mailproof-Template", "inline"}) // its conditions and loops stay as they are
@@ -141,12 +145,17 @@ func readSESv2(r *request, body []byte) (*send, *failure) {
 		return nil, problem
 	}
 	m := q.message(q.Destination)
+	m.failure = checkSESTags(r, q.EmailTags)
 	switch c := q.Content; {
 	case c.Raw != nil && len(c.Raw.Data) > 0:
 		m.setRaw(c.Raw.Data)
+	case c.Simple != nil && c.Simple.Subject.Data == nil: // the API model requires it
+		m.failure = r.invalid("Content.Simple.Subject.Data is required.")
 	case c.Simple != nil:
-		m.Subject, m.Text, m.HTML = c.Simple.Subject.Data, c.Simple.Body.Text.Data, c.Simple.Body.HTML.Data
-		c.Simple.addTo(m)
+		m.Subject = *c.Simple.Subject.Data
+		m.Text = c.Simple.Body.Text.Data
+		m.HTML = c.Simple.Body.HTML.Data
+		c.Simple.addTo(r, m)
 	case c.Template != nil:
 		c.Template.apply(r, m, "")
 	default:
@@ -166,6 +175,7 @@ func readSESv2Bulk(r *request, body []byte) (*send, *failure) {
 	var all []*Message
 	for _, e := range q.BulkEmailEntries {
 		m := q.message(e.Destination)
+		m.failure = cmp.Or(checkSESTags(r, q.DefaultEmailTags), checkSESTags(r, e.ReplacementTags), checkSESHeaders(r, e.ReplacementHeaders))
 		q.DefaultContent.Template.apply(r, m, e.ReplacementEmailContent.ReplacementTemplate.ReplacementTemplateData)
 		m.addHeaders(e.ReplacementHeaders...)
 		all = append(all, m)
@@ -210,17 +220,7 @@ func sesStatusOf(f failure) sesStatus {
 // sesSend checks the emails of a request of either version.
 func sesSend(r *request, bulk bool, all []*Message, reply func() answer) *send {
 	for _, m := range all {
-		switch address, wrong := m.wrongAddress(); {
-		case m.failure != nil:
-		case m.From == "":
-			m.failure = r.invalid("Missing required header 'From'.")
-		case m.count() == 0:
-			m.failure = r.invalid("Missing required header 'To'.")
-		case m.count() > sesRecipients:
-			m.failure = r.invalid("Recipient count exceeds %d.", sesRecipients)
-		case wrong:
-			m.failure = r.invalid("Illegal address: %s", address)
-		}
+		m.failure = cmp.Or(m.failure, checkSES(r, m))
 	}
 	random := r.set.core.Random
 	return &send{messages: all, batch: bulk, reply: reply, newID: func() string {

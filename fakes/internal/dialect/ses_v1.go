@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/xml"
 	"fmt"
@@ -125,8 +126,12 @@ func readSESv1(r *request, body []byte) (*send, *failure) {
 	}
 	m, action := sesV1Message(form, "Destination"), form.Get("Action")
 	template := sesTemplate{TemplateName: form.Get("Template"), TemplateArn: form.Get("TemplateArn"), TemplateData: form.Get("TemplateData")}
+	m.failure = checkSESv1Tags(r, form, "Tags")
 	switch action {
 	case "SendEmail":
+		if !form.Has("Message.Subject.Data") { // the API model requires it
+			m.failure = r.invalid("Message.Subject.Data is required.")
+		}
 		m.Subject, m.Text, m.HTML = form.Get("Message.Subject.Data"), form.Get("Message.Body.Text.Data"), form.Get("Message.Body.Html.Data")
 	case "SendRawEmail":
 		raw, err := base64.StdEncoding.DecodeString(form.Get("RawMessage.Data"))
@@ -163,6 +168,7 @@ func readSESv1Bulk(r *request, form url.Values, template sesTemplate) (*send, *f
 	for n := range entries {
 		entry := "Destinations.member." + strconv.Itoa(n+1)
 		m := sesV1Message(form, entry+".Destination")
+		m.failure = cmp.Or(checkSESv1Tags(r, form, "DefaultTags"), checkSESv1Tags(r, form, entry+".ReplacementTags"))
 		template.apply(r, m, form.Get(entry+".ReplacementTemplateData"))
 		all = append(all, m)
 	}

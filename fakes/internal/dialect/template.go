@@ -52,6 +52,25 @@ func (v variables) String() string {
 	return string(asJSON(0, map[string]any(v)).Body)
 }
 
+// areStrings reports whether each value is a string, or null.
+func (v variables) areStrings() bool {
+	for _, value := range v {
+		if _, ok := value.(string); !ok && value != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// size counts the bytes of the names, and of the values that are strings.
+func (v variables) size() (n int) {
+	for name, value := range v {
+		text, _ := value.(string)
+		n += len(name) + len(text)
+	}
+	return n
+}
+
 // lookUp finds a value by a path such as order.id.
 func (v variables) lookUp(path string) (string, bool) {
 	var value any = map[string]any(v)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ const (
 	twilioName    = "twilio"
 	twilioVersion = "2010-04-01"
 	twilioBody    = 1600           // characters
+	twilioMedia   = 10             // files
 	twilioQueue   = 10 * time.Hour // the longest ValidityPeriod
 )
 
@@ -46,6 +48,7 @@ func twilio() *Dialect {
 		},
 		others: []failure{
 			{400, "21212", "Invalid From Number (caller ID)"},
+			{400, "21266", "'To' and 'From' number cannot be the same"},
 			{400, "21408", "Permission to send an SMS has not been enabled for the region indicated by the 'To' number: {to}"},
 			{400, "21602", "Message body is required."},
 			{400, "21603", "A 'From' or 'MessagingServiceSid' parameter is required to send a message."},
@@ -55,6 +58,8 @@ func twilio() *Dialect {
 			{400, "21612", "Message cannot be sent with the current combination of 'To' and/or 'From' parameters"},
 			{400, "21614", "'To' number {to} is not a valid mobile number"},
 			{400, "21617", "The concatenated message body exceeds the 1600 character limit."},
+			{400, "21620", "Invalid media URL(s)"},
+			{400, "21623", "Number of media files exceeds allowed limit"},
 			{400, "21624", "ValidityPeriod must be a whole number from 1 to 36000."},
 			{400, "21267", "A trial account cannot send from an alphanumeric sender ID."},
 			{400, "21601", "The 'From' number cannot receive SMS."},
@@ -151,6 +156,7 @@ func readTwilio(r *request, account string, body []byte) (*send, *failure) {
 }
 
 // checkTwilio returns the number of the error; "" if there is none.
+// Each rule is described at https://www.twilio.com/docs/api/errors, under its number.
 func checkTwilio(t SMS, form url.Values) string {
 	callback, err := url.Parse(form.Get("StatusCallback"))
 	switch _, valid := phoneNumber(t.To); {
@@ -164,16 +170,29 @@ func checkTwilio(t SMS, form url.Values) string {
 		return "21211"
 	case len(t.From)+len(t.Service) > 100:
 		return "21212"
-	case len(utf16.Encode([]rune(t.Body))) > twilioBody:
+	case utf16Length(t.Body) > twilioBody:
 		return "21617"
+	case t.Media > twilioMedia:
+		return "21623"
+	case slices.ContainsFunc(form["MediaUrl"], isWrongMediaURL):
+		return "21620"
 	case form.Get("StatusCallback") != "" &&
 		(err != nil || callback.Host == "" || callback.Scheme != "http" && callback.Scheme != "https" || len(callback.String()) > 2048):
 		return "21609"
 	case form.Get("ValidityPeriod") != "" && validityOf(form) == 0:
 		return "21624"
 	}
-	return cmp.Or(twilioTestSenders[t.From], twilioTestNumbers[t.To])
+	code := cmp.Or(twilioTestSenders[t.From], twilioTestNumbers[t.To])
+	if code == "" && t.To == t.From {
+		return "21266"
+	}
+	return code
 }
+
+var mediaURL = regexp.MustCompile(`(?i)^\s*(https?://[^/]|$)`)
+
+// isWrongMediaURL finds what Twilio cannot fetch, such as a local path. What it does with an empty one is not known.
+func isWrongMediaURL(text string) bool { return !mediaURL.MatchString(text) }
 
 // validityOf is how long an SMS may be queued; 0 if the form has no valid period.
 func validityOf(form url.Values) time.Duration {
