@@ -103,16 +103,26 @@ func sample(t *testing.T, name string) string {
 }
 
 var honoured = regexp.MustCompile(`^(-[slm]|--(smtp|listen|max))$|(?i)[-_](` + strings.ReplaceAll(
-	`(smtp|ui)-bind-addr|webroot|api-cors|max-messages|max-message-size|smtp-max-recipients|smtp-auth(-file|-accept-any|-allow-insecure)?|`+
+	`(smtp|ui)-bind-addr|ui-auth(-file)?|webroot|api-cors|max-messages|max-message-size|smtp-max-recipients|smtp-auth(-file|-accept-any|-allow-insecure)?|`+
 		`smtp-tls-(cert|key)|smtp-require-(start)?tls|smtp-disable-rdns|disable-version-check|enable-chaos`, "-", "[-_]") + `)$`)
 
-func TestEachSettingOfMailpitIsHonouredOrIgnoredWithAWarning(t *testing.T) {
+var lackedProtection = regexp.MustCompile(`(?i)[-_](` + strings.ReplaceAll(
+	`ui-tls-(cert|key)|send-api-auth(-file)?|smtp-allowed-recipients|block-remote-css-and-fonts`, "-", "[-_]") + `)$`)
+
+func TestEachSettingOfMailpitIsHonouredRefusedOrIgnoredWithAWarning(t *testing.T) {
 	for name, value := range map[string]string{
 		"MP_SMTP_BIND_ADDR": "127.0.0.1:0", "MP_UI_BIND_ADDR": "127.0.0.1:0", "MP_SMTP_TLS_CERT": "sans:localhost", "MP_SMTP_TLS_KEY": "sans:localhost",
 	} {
 		t.Setenv(name, value)
 	}
-	requireOutcome := func(t *testing.T, name, printed string) {
+	requireOutcome := func(t *testing.T, name string, args ...string) {
+		if lackedProtection.MatchString(name) {
+			ctx, stop := context.WithCancel(t.Context())
+			stop() // so that an inbox that does start ends
+			require.ErrorContains(t, execute(ctx, io.Discard, append([]string{"inbox", "--provider-port=0"}, args...)...), "lacks this protection")
+			return
+		}
+		printed := startInbox(t, args...)
 		require.Equal(t, !honoured.MatchString(name), strings.Contains(printed, " is ignored"), printed)
 	}
 	for _, flag := range append(settings(t, recordedFlags), "--db-file string") {
@@ -121,13 +131,13 @@ func TestEachSettingOfMailpitIsHonouredOrIgnoredWithAWarning(t *testing.T) {
 			if len(args) > 1 {
 				args[1] = sample(t, args[0])
 			}
-			requireOutcome(t, args[0], startInbox(t, args...))
+			requireOutcome(t, args[0], args...)
 		})
 	}
 	for _, name := range settings(t, "testdata/mailpit-variables.txt") {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(name, sample(t, name))
-			requireOutcome(t, name, startInbox(t))
+			requireOutcome(t, name)
 		})
 	}
 }
@@ -189,6 +199,23 @@ func requireSettingsAreHonoured(t *testing.T, start func(*testing.T, ...string))
 			})
 		}
 	}
+	t.Run("login of the page", func(t *testing.T) {
+		dir := shortTempDir(t)
+		require.NoError(t, os.WriteFile(dir+"/users", []byte("ann:secret\n"), 0o600))
+		start(t, "--smtp", "unix:"+dir+"/smtp:600", "--listen", "unix:"+dir+"/http:600", "--ui-auth-file", dir+"/users")
+		for request, want := range map[string]int{
+			"GET / HTTP/1.0": 401, "GET /api/v1/messages HTTP/1.0": 401, "GET /readyz HTTP/1.0": 200, "GET /livez HTTP/1.0": 200,
+			"GET /api/v1/messages HTTP/1.0\r\nAuthorization: Basic YW5uOnNlY3JldA==": 200,
+		} {
+			page := dial(t, dir+"/http")
+			_, err := io.WriteString(page, request+"\r\n\r\n")
+			require.NoError(t, err)
+			resp, err := http.ReadResponse(bufio.NewReader(page), nil)
+			require.NoError(t, err)
+			require.NoError(t, resp.Body.Close())
+			require.Equal(t, want, resp.StatusCode, request)
+		}
+	})
 	t.Run("no number of recipients", func(t *testing.T) {
 		c := session(t, "--smtp-max-recipients", "0")
 		require.NoError(t, c.Mail("a@shop.test"))

@@ -167,6 +167,7 @@ func (s *Server) handler(route func(*Call), side http.Handler) http.Handler {
 			http.Redirect(w, r, "/_control/", http.StatusMovedPermanently)
 		case isCrossOrigin(r):
 			http.Error(w, "requests from web pages of other origins are refused", http.StatusForbidden)
+		case !s.opt.Shared.Admits(w, r):
 		case s.begin():
 			defer s.running.Done()
 			c := &Call{s: s, W: w, R: r, conn: socket.HTTPConn(r.Context()).(*conn), Client: ledger.Clip(r.Header.Get("User-Agent"))}

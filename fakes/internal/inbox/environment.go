@@ -29,19 +29,21 @@ type environment struct {
 	warnings  []string
 }
 
-// variables has a function for each variable of Mailpit that the inbox honours.
+// variables has a function for each variable of Mailpit that the inbox honours or refuses.
 func (e *environment) variables() map[string]func(string) error {
 	always := func(string) error { return nil }
 	return map[string]func(string) error{
 		"MP_SMTP_BIND_ADDR":           address(&e.SMTP.Addr),
 		"MP_UI_BIND_ADDR":             address(&e.HTTPAddr),
+		"MP_UI_AUTH":                  e.setPageUsers,
+		"MP_UI_AUTH_FILE":             fromFile(e.setPageUsers),
 		"MP_WEBROOT":                  e.setWebRoot,
 		"MP_API_CORS":                 e.setOrigins,
 		"MP_MAX_MESSAGES":             count(&e.MaxMessages),
 		"MP_MAX_MESSAGE_SIZE":         e.setMessageSize,
 		"MP_SMTP_MAX_RECIPIENTS":      count(&e.SMTP.MaxRecipients),
-		"MP_SMTP_AUTH":                e.setUsers,
-		"MP_SMTP_AUTH_FILE":           e.readUsers,
+		"MP_SMTP_AUTH":                e.setSMTPUsers,
+		"MP_SMTP_AUTH_FILE":           fromFile(e.setSMTPUsers),
 		"MP_SMTP_AUTH_ACCEPT_ANY":     enable(&e.acceptAny),
 		"MP_SMTP_TLS_CERT":            text(&e.cert),
 		"MP_SMTP_TLS_KEY":             text(&e.key),
@@ -51,21 +53,45 @@ func (e *environment) variables() map[string]func(string) error {
 		"MP_SMTP_DISABLE_RDNS":        always,
 		"MP_DISABLE_VERSION_CHECK":    always,
 		"MP_ENABLE_CHAOS":             always,
+
+		"MP_UI_TLS_CERT":                lacking(noHTTPS),
+		"MP_UI_TLS_KEY":                 lacking(noHTTPS),
+		"MP_UI_SSL_CERT":                lacking(noHTTPS),
+		"MP_UI_SSL_KEY":                 lacking(noHTTPS),
+		"MP_SEND_API_AUTH":              lacking("MP_UI_AUTH protects sending too"),
+		"MP_SEND_API_AUTH_FILE":         lacking("MP_UI_AUTH_FILE protects sending too"),
+		"MP_SMTP_SSL_CERT":              lacking("use MP_SMTP_TLS_CERT"),
+		"MP_SMTP_SSL_KEY":               lacking("use MP_SMTP_TLS_KEY"),
+		"MP_SMTP_ALLOWED_RECIPIENTS":    lacking("a rule can refuse recipients"),
+		"MP_ALLOWED_HOSTS":              lacking("a reverse proxy can check the host"),
+		"MP_SMTP_TLS_REQUIRED":          ifEnabled(lacking("use MP_SMTP_REQUIRE_STARTTLS")),
+		"MP_BLOCK_REMOTE_CSS_AND_FONTS": ifEnabled(lacking("the page blocks them, but /view does not")),
 	}
 }
 
 // consequences says what ignoring a variable means, where that may surprise.
 var consequences = map[string]string{
-	"MP_DATABASE":                "emails are not kept over a restart",
-	"MP_DATA_FILE":               "emails are not kept over a restart",
-	"MP_UI_AUTH":                 "the page and the API need no login",
-	"MP_UI_AUTH_FILE":            "the page and the API need no login",
-	"MP_UI_TLS_CERT":             "the page and the API use plain HTTP",
-	"MP_SEND_API_AUTH":           "the page and the API need no login",
-	"MP_SEND_API_AUTH_FILE":      "the page and the API need no login",
-	"MP_SMTP_ALLOWED_RECIPIENTS": "every recipient is accepted",
-	"MP_CHAOS_TRIGGERS":          "use PUT /api/v1/chaos or --rules",
-	"MP_SMTP_TLS_REQUIRED":       "use MP_SMTP_REQUIRE_STARTTLS",
+	"MP_DATABASE":       "emails are not kept over a restart",
+	"MP_DATA_FILE":      "emails are not kept over a restart",
+	"MP_CHAOS_TRIGGERS": "use PUT /api/v1/chaos or --rules",
+}
+
+const noHTTPS = "a reverse proxy can add HTTPS"
+
+// lacking refuses a protection that the inbox does not have.
+func lacking(advice string) func(string) error {
+	return func(string) error {
+		return fmt.Errorf("the inbox lacks this protection, so it does not start; unset the variable or its flag (%s)", advice)
+	}
+}
+
+func ifEnabled(set func(string) error) func(string) error {
+	return func(value string) error {
+		if !isTrue(value) {
+			return nil
+		}
+		return set(value)
+	}
 }
 
 // ReadEnvironment applies Mailpit's variables, given as NAME=value. It returns a warning for each one
@@ -80,15 +106,13 @@ func (o *Options) ReadEnvironment(environ []string) (warnings []string, err erro
 		case set == nil:
 			e.warn(strings.TrimSuffix(name+" is ignored: "+consequences[name], ": "))
 		default:
-			if err := set(value); err != nil && name == "MP_SMTP_AUTH_FILE" {
-				e.warn(name + " is ignored: " + err.Error())
-			} else if err != nil {
+			if err := set(value); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
 		}
 	}
 	if e.acceptAny && o.SMTP.RequireAuth {
-		return nil, errors.New("MP_SMTP_AUTH and MP_SMTP_AUTH_ACCEPT_ANY contradict each other; set one of them")
+		return nil, errors.New("MP_SMTP_AUTH (or its file) and MP_SMTP_AUTH_ACCEPT_ANY contradict each other; set one of them")
 	}
 	return e.warnings, e.loadCertificate()
 }
@@ -115,32 +139,44 @@ func (e *environment) loadCertificate() (err error) {
 	return nil
 }
 
-func (e *environment) setUsers(list string) error {
+func (e *environment) setSMTPUsers(list string) (err error) {
+	e.SMTP.RequireAuth = true
+	e.SMTP.Users, err = parseUsers(list)
+	return err
+}
+
+func (e *environment) setPageUsers(list string) (err error) {
+	e.PageUsers, err = parseUsers(list)
+	return err
+}
+
+func parseUsers(list string) (map[string]string, error) {
 	users := map[string]string{}
 	for user := range strings.FieldsSeq(list) {
 		name, password, ok := strings.Cut(user, ":")
 		if !ok {
-			return errors.New("want name:password, several separated by spaces")
+			return nil, errors.New("want name:password, several separated by spaces")
 		}
 		if parsePassword(password) == nil {
-			return fmt.Errorf("the hashed password of %q is malformed", name)
+			return nil, fmt.Errorf("the hashed password of %q is malformed", name)
 		}
 		users[name] = password
 	}
-	e.SMTP.Users, e.SMTP.RequireAuth = users, true
-	return nil
+	if len(users) == 0 {
+		return nil, errors.New("it names no user; want name:password")
+	}
+	return users, nil
 }
 
-// readUsers comes after MP_SMTP_AUTH and MP_SMTP_AUTH_ACCEPT_ANY, because the variables are sorted.
-func (e *environment) readUsers(file string) error {
-	list, err := os.ReadFile(file)
-	switch {
-	case err != nil:
-		return err
-	case e.acceptAny:
-		return errors.New("MP_SMTP_AUTH_ACCEPT_ANY is set")
+// fromFile reads users from a file. They replace those of the variable without _FILE, which is sorted before it.
+func fromFile(setUsers func(string) error) func(string) error {
+	return func(file string) error {
+		list, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		return setUsers(comment.ReplaceAllString(string(list), ""))
 	}
-	return e.setUsers(comment.ReplaceAllString(string(list), ""))
 }
 
 // parsePassword reads plain text and the hashes of htpasswd. It returns nil for a malformed hash.
@@ -210,9 +246,13 @@ func address(to *string) func(string) error {
 	}
 }
 
+func isTrue(value string) bool {
+	return slices.Contains([]string{"1", "t", "true", "yes"}, strings.ToLower(value))
+}
+
 func enable(to *bool) func(string) error {
 	return func(value string) error {
-		*to = slices.Contains([]string{"1", "t", "true", "yes"}, strings.ToLower(value))
+		*to = isTrue(value)
 		return nil
 	}
 }

@@ -40,6 +40,8 @@ type Options struct {
 	SMTP smtp.Options
 	// HTTPAddr has the page and the APIs of mailproof, Mailpit and MailHog, below WebRoot ("" or "/path").
 	HTTPAddr, WebRoot string
+	// PageUsers may use the page, its APIs, and the providers' routes that send nothing.
+	PageUsers Users
 	// Origins may call Mailpit's API from a browser.
 	Origins []string
 	// The providers listen on Host, on one port each from ProviderPort on; with 0, on free ports.
@@ -77,6 +79,7 @@ type Inbox struct {
 func Start(opt Options) (*Inbox, error) {
 	in := &Inbox{state: shared.New(opt.SMTP.Seed, opt.retention()), Addrs: map[string]string{}}
 	in.state.PasswordMatches = passwordMatches
+	in.state.Admit = opt.PageUsers.admitToProvider
 	handler, err := in.start(opt)
 	in.state.Open(handler)
 	if err != nil {
@@ -124,7 +127,7 @@ func (in *Inbox) start(opt Options) (http.Handler, error) {
 	if _, err := in.state.Engine.AddAll(opt.Rules); err != nil {
 		return page, err
 	}
-	page = control.Handler(in.api(opt))
+	page = opt.PageUsers.protect(control.Handler(in.api(opt)))
 	return page, nil
 }
 

@@ -294,12 +294,12 @@ func TestTheWebRootMovesThePage(t *testing.T) {
 func TestVariables(t *testing.T) {
 	var opt Options
 	warnings, err := opt.ReadEnvironment([]string{
-		"MP_DATABASE=/data/x.db", "MP_UI_AUTH=a:secret", "MP_NEW=1", "MP_LABEL=", "HOME=/", "MP_ENABLE_CHAOS=true",
+		"MP_DATABASE=/data/x.db", "MP_NEW=1", "MP_LABEL=", "HOME=/", "MP_ENABLE_CHAOS=true",
 		"MP_SMTP_AUTH_ACCEPT_ANY=1", "MP_SMTP_AUTH_ALLOW_INSECURE=1", "MP_SMTP_REQUIRE_TLS=False", "MP_MAX_MESSAGE_SIZE=2",
 	})
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		"MP_DATABASE is ignored: emails are not kept over a restart", "MP_NEW is ignored", "MP_UI_AUTH is ignored: the page and the API need no login",
+		"MP_DATABASE is ignored: emails are not kept over a restart", "MP_NEW is ignored",
 	}, warnings)
 	require.Equal(t, smtp.Options{MaxMessageBytes: 2 << 20}, opt.SMTP)
 
@@ -308,23 +308,19 @@ func TestVariables(t *testing.T) {
 		"MP_SMTP_AUTH=ann": "name:password", "MP_SMTP_AUTH=ann:{SHA}x": "malformed", "MP_WEBROOT=a?b": "only letters",
 		"MP_SMTP_REQUIRE_TLS=yes": "MP_SMTP_TLS_CERT", "MP_SMTP_TLS_CERT=none MP_SMTP_TLS_KEY=none": "open none",
 		"MP_SMTP_AUTH=a:b MP_SMTP_AUTH_ACCEPT_ANY=1": "contradict",
+		"MP_SMTP_AUTH_FILE=none":                     "open none", "MP_UI_AUTH_FILE=none": "open none", "MP_UI_AUTH=ann": "name:password",
+		"MP_UI_AUTH_FILE=" + os.DevNull: "no user", "MP_SMTP_AUTH_FILE=" + os.DevNull: "no user",
+		"MP_UI_TLS_CERT=cert.pem": "lacks this protection", "MP_SMTP_TLS_REQUIRED=true": "lacks this protection",
 	} {
 		_, err := new(Options).ReadEnvironment(strings.Fields(environ))
 		require.ErrorContains(t, err, cause)
 	}
 }
 
-func TestSettingsThatCannotBeUsedOnlyWarn(t *testing.T) {
-	for environ, warning := range map[string]string{
-		"MP_MAX_MESSAGE_SIZE=9999": "limit of 512", "MP_SMTP_AUTH_FILE=none": "MP_SMTP_AUTH_FILE is ignored: open none",
-		"MP_SMTP_AUTH_FILE=inbox.go MP_SMTP_AUTH_ACCEPT_ANY=1": "ACCEPT_ANY is set",
-	} {
-		var opt Options
-		warnings, err := opt.ReadEnvironment(strings.Fields(environ))
-		require.NoError(t, err)
-		require.Contains(t, strings.Join(warnings, "\n"), warning)
-		require.False(t, opt.SMTP.RequireAuth)
-	}
+func TestATooLargeMessageSizeOnlyWarns(t *testing.T) {
+	warnings, err := new(Options).ReadEnvironment([]string{"MP_MAX_MESSAGE_SIZE=9999"})
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(warnings, "\n"), "limit of 512")
 }
 
 func TestProvidersGiveDifferentIDs(t *testing.T) {

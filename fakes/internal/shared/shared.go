@@ -22,6 +22,8 @@ type State struct {
 	APIs []control.API
 	// PasswordMatches compares the password of a login with a configured one, which may be hashed.
 	PasswordMatches func(configured, given string) bool
+	// Admit, if set, reports whether a request to a provider's API may be served. If not, it has answered it.
+	Admit func(http.ResponseWriter, *http.Request) bool
 
 	connections atomic.Int64
 	control     http.Handler
@@ -54,6 +56,11 @@ func (s *State) Join(api control.API) http.Handler {
 func (s *State) Open(control http.Handler) {
 	s.control = control
 	close(s.opened)
+}
+
+// Admits applies [State.Admit]. The nil State admits every request.
+func (s *State) Admits(w http.ResponseWriter, r *http.Request) bool {
+	return s == nil || s.Admit == nil || s.Admit(w, r)
 }
 
 // Wait returns once the state is open.
