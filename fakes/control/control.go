@@ -2,7 +2,7 @@
 // protocol: ledger, verdicts, rules, holds, clock, metrics, the APIs of Mailpit and MailHog, and a page for
 // people. It changes nothing by itself but what a request asks for.
 //
-// It is meant for loopback and test networks: there is no login. A browser is
+// It is meant for loopback and test networks: it has no login of its own. A browser is
 // kept from being used against it (requests that carry a foreign Origin are
 // refused), and emails are shown in a sandbox without scripts.
 //
@@ -140,6 +140,7 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"GET /mails/{id}/raw":             h.rawMail,
 		"GET /mails/{id}/html":            h.htmlMail,
 		"GET /mails/{id}/attachments/{n}": h.attachment,
+		"GET /marks":                      h.marks,
 		"GET /quiet":                      h.quiet,
 		"GET /wait":                       h.wait,
 		"GET /status":                     h.status,
@@ -558,7 +559,7 @@ func (h *handler) status(w http.ResponseWriter, _ *http.Request) {
 	write(w, map[string]any{
 		"name": h.Name, "facts": h.Facts, "seed": h.Engine.Seed(), "totals": h.Ledger.Totals(),
 		"presets": h.Presets, "now": h.Now(), "wall": time.Now(), "holds": len(h.Holds.List()), "rules": len(h.Engine.Rules()),
-		"tls_failure": h.latestTLSFailure(),
+		"tls_failure": h.latestTLSFailure(), "began": h.since.Load(),
 	})
 }
 

@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -17,6 +18,7 @@ import (
 // view is an email as the page shows it.
 type view struct {
 	ID           int64       `json:"id"`
+	Message      string      `json:"message,omitempty"` // its ID in Mailpit's API
 	Headers      [][2]string `json:"headers"`
 	OtherHeaders [][2]string `json:"other_headers"`
 	Text         string      `json:"text"`
@@ -41,15 +43,47 @@ func (h *handler) load(w http.ResponseWriter, r *http.Request) (int64, []byte, b
 		return 0, nil, false
 	}
 	raw, ok := h.Mail(id)
+	if wanted := r.URL.Query().Get("message"); wanted != "" && wanted != h.messageOf(id) {
+		fail(w, http.StatusNotFound, errors.New("this email is gone"))
+		return 0, nil, false
+	}
 	if !ok {
 		fail(w, http.StatusNotFound, fmt.Errorf("no email is kept for row %d: it was not stored, or newer emails have taken its room", id))
 	}
 	return id, raw, ok
 }
 
+// messageOf returns the ID of the message that a row stored, or "". Rows are numbered anew after a reset or a
+// restart, but this ID is never used again.
+func (h *handler) messageOf(row int64) string {
+	for _, m := range slices.Backward(h.inbox.Box.WithDeleted()) {
+		if slices.Contains(m.Rows, row) {
+			return m.PublicID()
+		}
+	}
+	return ""
+}
+
+// marks says what the inbox knows of the ledger's rows: which stored a duplicate, and whose message was deleted.
+func (h *handler) marks(w http.ResponseWriter, _ *http.Request) {
+	duplicates, duplicateRows, deletedRows := 0, []int64{}, []int64{}
+	for _, m := range h.inbox.Box.WithDeleted() {
+		if m.Copy() > 1 {
+			duplicates++
+			duplicateRows = append(duplicateRows, m.Rows...)
+		}
+		if m.Deleted() {
+			deletedRows = append(deletedRows, m.Rows...)
+		}
+	}
+	write(w, map[string]any{"duplicates": duplicates, "duplicate_rows": duplicateRows, "deleted_rows": deletedRows})
+}
+
 func (h *handler) mail(w http.ResponseWriter, r *http.Request) {
 	if id, raw, ok := h.load(w, r); ok {
+		message := h.messageOf(id)
 		v := render(h.inbox.Box.Decode(raw), len(raw))
+		v.Message = message
 		v.ID, v.Problem = id, strings.TrimSpace(h.cut(id, raw)+"\n"+v.Problem)
 		write(w, v)
 	}

@@ -28,7 +28,7 @@ func previewPolicy(r *http.Request) string {
 	if r.URL.Query().Get("images") == "all" {
 		return policy + "http: https:"
 	}
-	return policy + "http://localhost:* http://*.localhost:* http://127.0.0.1:*"
+	return policy + "http://localhost:* http://*.localhost:* http://127.0.0.1:* https://localhost:* https://*.localhost:* https://127.0.0.1:*"
 }
 
 // inNewTabs makes the links of an HTML document open in a new tab that knows nothing of its opener.

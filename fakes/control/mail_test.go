@@ -62,7 +62,10 @@ func TestRemoteImagesLoadOnlyOnRequest(t *testing.T) {
 		_, sources, _ := strings.Cut(resp.Header.Get("Content-Security-Policy"), "img-src")
 		return strings.Fields(sources)
 	}
-	require.Equal(t, []string{"data:", "http://localhost:*", "http://*.localhost:*", "http://127.0.0.1:*"}, images(""))
+	require.Equal(t, []string{
+		"data:", "http://localhost:*", "http://*.localhost:*", "http://127.0.0.1:*",
+		"https://localhost:*", "https://*.localhost:*", "https://127.0.0.1:*",
+	}, images(""))
 	require.Equal(t, []string{"data:", "http:", "https:"}, images("?images=all"))
 }
 

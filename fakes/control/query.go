@@ -16,14 +16,17 @@ var windowNames = []string{"since", "limit", "tail", "format", "running"}
 
 // parameters of the GET routes, by path. A route that is not here has none.
 var parameters = map[string][]string{
-	"/ledger":          append(ledger.FilterNames(), windowNames...),
-	"/log":             append(ledger.FilterNames(), windowNames...),
-	"/events":          {"since"},
-	"/decisions":       {"since"},
-	"/verdict":         {"key", "only"},
-	"/mails/{id}/html": {"images"},
-	"/wait":            {"query", "recipient", "timeout", "after", "tz"},
-	"/quiet":           {"for", "within"},
+	"/ledger":                     append(ledger.FilterNames(), windowNames...),
+	"/log":                        append(ledger.FilterNames(), windowNames...),
+	"/events":                     {"since"},
+	"/decisions":                  {"since"},
+	"/verdict":                    {"key", "only"},
+	"/mails/{id}":                 {"message"},
+	"/mails/{id}/raw":             {"message"},
+	"/mails/{id}/html":            {"message", "images"},
+	"/mails/{id}/attachments/{n}": {"message"},
+	"/wait":                       {"query", "recipient", "timeout", "after", "tz"},
+	"/quiet":                      {"for", "within"},
 }
 
 // Strict answers 400 to a query that next would not understand: one that cannot be parsed, has

@@ -3,7 +3,7 @@
 // change. Unlike an event stream, that costs the same during a campaign, notices what a test
 // deleted, and survives a restart of the server.
 
-const POLL_MS = 1000, TYPING_MS = 200;
+const POLL_MS = 1000, TYPING_MS = 300;
 
 const views = {
   messages: { load: loadMessages, search: 'Search: to:ann subject:"reset" is:unread' },
@@ -52,7 +52,7 @@ function drawConnection(text, tone) {
   $('live').className = `mark ${tone}`;
 }
 
-let shown = '', latestRefresh = 0;
+let shown = '', shownList = '', latestRefresh = 0;
 
 /** Brings the page up to date. With ifChanged, it reloads the view only if a summary has changed. */
 async function refresh({ ifChanged = false } = {}) {
@@ -60,24 +60,29 @@ async function refresh({ ifChanged = false } = {}) {
   try {
     const [status, inbox] = await Promise.all([api('status'), api('api/v1/messages?limit=1')]);
     if (overtaken()) return;
-    if (status.totals.rows < server?.totals.rows) viewing = null; // after a reset, row IDs name other emails
     server = status;
     drawHeader(inbox);
     drawConnection(still ? 'still' : 'live', 'ok');
     const current = route(), view = viewOf(current);
-    const state = JSON.stringify([location.hash, status.totals, status.holds, inbox, new Date().toDateString()]);
+    const state = JSON.stringify([location.hash, status.totals, status.began, status.holds, inbox, new Date().toDateString()]);
     // Rules, holds and running attempts change without a change in the totals.
-    const volatile = view === 'faults' || (view === 'attempts' && status.totals.open > 0);
-    if (ifChanged && (document.hidden || (state === shown && !volatile))) return;
-    await drawViewer(current); // first, because opening a message marks it read
+    const volatile = view === 'faults' || ((view === 'attempts' || current.message) && status.totals.open > 0);
+    if (ifChanged && document.hidden) return;
+    const changed = !ifChanged || state !== shown || volatile;
+    await drawViewer(current, changed); // first, because opening a message marks it read
+    if (!changed) return;
     const draw = await views[view].load(current);
     if (overtaken()) return;
     drawView(view);
     draw();
+    const list = JSON.stringify([view, current.q, current.start, current.only]);
+    if (list !== shownList) $(view).scrollTop = 0;
+    shownList = list;
     shown = state;
   } catch (error) {
-    drawConnection(error instanceof TypeError ? 'offline' : error.message, 'bad');
+    drawConnection(error instanceof Offline ? 'offline' : error.message, 'bad');
     shown = '';
+    viewing.drawn = ''; // its frame or its pictures may have failed too
   }
 }
 
@@ -90,7 +95,8 @@ let typing = 0;
 $('q').oninput = () => {
   clearTimeout(typing);
   typing = setTimeout(() => {
-    history.replaceState(null, '', linkTo({ q: $('q').value, start: '', message: '', row: '' }));
+    if ($('q').value === (route().q ?? '')) return;
+    history.pushState(null, '', linkTo({ q: $('q').value, start: '', message: '', row: '' }));
     refresh();
   }, TYPING_MS);
 };

@@ -6,15 +6,20 @@ let attemptsShown = ATTEMPTS_STEP;
 
 /** The rows of the messages that repeat an earlier one, and how many such messages there are. */
 let duplicates = { rows: new Set(), total: 0 };
+let deletedRows = new Set();
 
 // The ledger counts copies by key, which without a key header is recipient and subject: two
 // password resets share it. Only the inbox compares their contents.
 const isDuplicate = row => row.copy > 1 && (Boolean(row.key) || duplicates.rows.has(row.id));
 
-async function loadDuplicates() {
-  const found = server.totals.duplicated > 0 && await api(withQuery('api/v1/search', { query: 'is:duplicate', limit: MAX_ATTEMPTS }));
-  duplicates = { rows: new Set(found ? found.messages.flatMap(message => message.Mailproof.Rows) : []), total: found ? found.messages_count : 0 };
+async function loadMarks() {
+  const found = await api('marks');
+  duplicates = { rows: new Set(found.duplicate_rows), total: found.duplicates };
+  deletedRows = new Set(found.deleted_rows);
 }
+
+/** A row with all else that decides how it is drawn. */
+const withMarks = row => ({ row, duplicate: isDuplicate(row), deleted: deletedRows.has(row.id) });
 
 // "query" lets the server narrow the rows; "matches" decides.
 const filters = {
@@ -46,6 +51,7 @@ function attemptMarks(row) {
     !row.seq && mark('running', 'warn'),
     row.stored && (isDuplicate(row) ? mark('duplicate', 'bad') : mark('stored', 'ok')),
     row.copy > 1 && !isDuplicate(row) && mark('same subject', '', `/verdict and compare count it as copy ${row.copy}`),
+    deletedRows.has(row.id) && mark('deleted', 'warn', 'Its message was deleted from the inbox'),
     row.deduplicated && mark('deduplicated', 'ok'),
     row.closed_without_storing && mark('not stored'),
     row.breach && mark('breach', 'bad', 'A rule made the server lie'),
@@ -74,7 +80,7 @@ const filterName = only => Object.hasOwn(filters, only) ? only : '';
 
 async function attemptsFor({ q, only }) {
   const query = { ...filters[filterName(only)].query, ...(q?.trim() && { q: q.trim() }) };
-  const [found] = await Promise.all([ledgerRows(query), loadDuplicates()]);
+  const [found] = await Promise.all([ledgerRows(query), loadMarks()]);
   return found;
 }
 
@@ -86,7 +92,7 @@ async function loadAttempts({ q, only }) {
     const links = Object.entries(filters).map(([name, { total }]) => ({ name, total: total(server.totals), href: linkTo({ only: name }), current: name === chosen }));
     drawList($('filters'), links.filter(link => link.total > 0 || link.current || !filters[link.name].rare), filterLink);
     const matching = rows.filter(filter.matches).reverse();
-    drawList($('attempt-rows'), matching.slice(0, attemptsShown).map(row => ({ row, duplicate: isDuplicate(row) })), attemptRow);
+    drawList($('attempt-rows'), matching.slice(0, attemptsShown).map(withMarks), attemptRow);
     linkRows($('attempt-rows'), 'row');
     $('more').hidden = matching.length <= attemptsShown;
     $('attempt-note').hidden = matching.length > 0 && !partial;

@@ -37,17 +37,40 @@ function time(date) {
   return el('time', { dateTime: date.toISOString(), title: date.toString() }, day + date.toTimeString().slice(0, 8));
 }
 
+/** The inbox has answered a request with an error. Any other failure of a request means that it was not reached. */
+class Refusal extends Error {
+  constructor(message, status) {
+    super(message);
+    this.status = status;
+  }
+}
+
+class Offline extends Error {
+  message = 'The inbox does not answer.';
+}
+
 /** Returns the response's JSON, or its text. A string as body is sent as it is. */
 async function api(path, method = 'GET', body = undefined) {
-  const response = await fetch(path, { method, cache: 'no-store', body: typeof body === 'object' ? JSON.stringify(body) : body });
-  const text = await response.text();
-  const isJSON = text && response.headers.get('Content-Type')?.startsWith('application/json');
-  const result = isJSON ? JSON.parse(text) : text;
-  if (!response.ok) throw new Error(result.error || text || response.statusText);
+  const url = new URL(path, location.origin + location.pathname); // fetch refuses a URL with a login
+  let response, text;
+  try {
+    response = await fetch(url, { method, cache: 'no-store', body: typeof body === 'object' ? JSON.stringify(body) : body });
+    text = await response.text();
+  } catch {
+    throw new Offline();
+  }
+  const type = response.headers.get('Content-Type') ?? '';
+  const fromProxy = type.startsWith('text/html') || [502, 503, 504].includes(response.status);
+  if (fromProxy) throw new Offline();
+  const result = text && type.startsWith('application/json') ? JSON.parse(text) : text;
+  if (!response.ok) throw new Refusal(result.error || text || response.statusText, response.status);
   return result;
 }
 
 const withQuery = (path, parameters) => `${path}?${new URLSearchParams(parameters)}`;
+
+/** The address of a list in Mailpit's API, with emails read and searched as this page shows them. */
+const asShown = (path, parameters) => withQuery(`api/v1/${path}`, { as: 'page', ...parameters });
 
 /** The page's state is its URL's fragment: view, q, start, only, and the open message or row. */
 const route = () => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
@@ -55,7 +78,11 @@ const linkTo = changes => '#' + new URLSearchParams(Object.entries({ ...route(),
 
 /** Makes an event handler that changes something on the server, then shows the result or the error. */
 function action(change) {
-  return async () => {
+  let running = false;
+  return async event => {
+    const doubleClick = event.detail > 1;
+    if (running || doubleClick) return;
+    running = true;
     try {
       await change();
       $('error').hidden = true;
@@ -63,6 +90,7 @@ function action(change) {
       $('error').textContent = error.message;
       $('error').hidden = false;
     }
+    running = false;
     refresh();
   };
 }
@@ -93,6 +121,7 @@ function linkedRow(id, className, ...cells) {
   row.onclick = event => {
     const selecting = !getSelection().isCollapsed && row.contains(getSelection().anchorNode);
     if (!event.target.closest('a') && !selecting) row.querySelector('a.subject').click();
+    else if (row.classList.contains('open')) refresh(); // the address stays, so nothing else would try again
   };
   return row;
 }

@@ -23,7 +23,7 @@ function messageRow(message) {
   const recipients = recipientsOf(message), more = recipients.length - MAX_LISTED_RECIPIENTS;
   const { Name, Address } = message.From ?? {};
   return linkedRow(message.ID, `${message.Read ? '' : 'unread'} ${message.Mailproof.Copy > 1 ? 'duplicate' : ''}`,
-    cell('from', el('div', { className: 'clamp' }, isolated(Name || Address || '(no sender)')), Name && el('small', {}, isolated(Address))),
+    cell('from', el('div', { className: 'clamp' }, isolated(Name || Address || message.Mailproof.Sender || '(no sender)')), Name && el('small', {}, isolated(Address))),
     cell('to', ...recipients.slice(0, MAX_LISTED_RECIPIENTS).map(to => el('div', {}, to.field !== 'To' && el('span', { className: 'dim' }, `${to.field}: `), isolated(to.Address || to.Name))),
       more > 0 && el('small', {}, `and ${more} more`)),
     cell('what',
@@ -45,8 +45,10 @@ function noMessages(query) {
 /** Loads the list, and returns the function that draws it. */
 async function loadMessages({ q, start }) {
   const query = q?.trim(), first = Math.max(0, parseInt(start) || 0), range = { start: first, limit: PAGE_SIZE };
-  const list = await api(query ? withQuery('api/v1/search', { query, ...range }) : withQuery('api/v1/messages', range))
-    .catch(error => ({ messages: [], messages_count: 0, error }));
+  const list = await api(query ? asShown('search', { query, ...range }) : asShown('messages', range)).catch(error => {
+    if (error.status !== 400) throw error;
+    return { messages: [], messages_count: 0, error };
+  });
   return () => {
     const total = list.messages_count, last = first + list.messages.length;
     if (first > 0 && first >= total) location.replace(linkTo({ start: '' }));
@@ -65,11 +67,11 @@ async function loadMessages({ q, start }) {
   };
 }
 
-$('read-all').onclick = action(() => api('api/v1/messages', 'PUT', { Read: true, Search: route().q?.trim() }));
+$('read-all').onclick = action(() => api(asShown('messages'), 'PUT', { Read: true, Search: route().q?.trim() }));
 
 $('delete-all').onclick = action(async () => {
   const query = route().q?.trim();
   if (!confirm(query ? `Delete all messages that match ${query}?` : 'Delete all messages?')) return;
-  await api(query ? withQuery('api/v1/search', { query }) : 'api/v1/messages', 'DELETE');
+  await api(query ? asShown('search', { query }) : 'api/v1/messages', 'DELETE');
   location.hash = linkTo({ message: '', start: '' });
 });

@@ -2,7 +2,7 @@
 // One message, or one attempt with the email that it stored.
 
 const MAX_TEXT = 1_000_000, MAX_LINKS = 1000, MAX_TIMELINE = 100, MAX_TIMELINE_RECIPIENTS = 10;
-const WEB_LINK = /(https?:\/\/[^\s<>"]*[^\s<>"'.,;:!?)\]])/i;
+const WEB_LINK = /(https?:\/\/[^\s<>"]*[^\s<>"'.,;:!?)\]](?:(?<=:\/\/[^\s<>"]*\([^\s<>"()]*)\))?)/i; // with a ")" that closes its own "("
 const REMOTE_IMAGE = /(?:src|srcset|background|url)\s*[=(]\s*(?:["']|&quot;)?\s*(?:https?:)?\/\/(?!(?:127\.0\.0\.1|(?:[\w.-]+\.)?localhost)[:/])/i;
 const WIDTHS = { Phone: '375px', Tablet: '768px', Full: '100%' };
 const IMAGE_TYPE = /^image\/(png|jpeg|gif|webp)$/, MAX_THUMBNAILS = 50;
@@ -26,9 +26,12 @@ function textPane(text) {
 
 const sourcePane = source => scrolling(cutNotice(source), el('pre', {}, source.slice(0, MAX_TEXT)));
 
-function htmlPane(path, message) {
+/** The address of a part of a stored email. It names the message, because after a reset its row is another email's. */
+const partOf = (mail, part, parameters) => withQuery(`mails/${mail.id}/${part}`, { message: mail.message ?? '', ...parameters });
+
+function htmlPane(mail, message) {
   const pane = el('div', { className: 'preview' });
-  const src = `${path}/html${preview.remoteImages ? '?images=all' : ''}`;
+  const src = partOf(mail, 'html', preview.remoteImages && { images: 'all' });
   // The response's own policy sets the same sandbox: see previewPolicy in mail_html.go.
   const frame = el('iframe', { sandbox: 'allow-popups allow-popups-to-escape-sandbox', src, title: 'The HTML of the email' });
   const widths = Object.keys(WIDTHS).map(name => el('button', { onclick: () => setWidth(name) }, name));
@@ -39,7 +42,7 @@ function htmlPane(path, message) {
   }
   function toggleImages(event) {
     storage.mailproofRemoteImages = preview.remoteImages = event.target.checked;
-    pane.replaceWith(htmlPane(path, message));
+    pane.replaceWith(htmlPane(mail, message));
   }
   setWidth(preview.width);
   const images = el('label', {}, el('input', { type: 'checkbox', checked: preview.remoteImages, onchange: toggleImages }), ' Load remote images');
@@ -55,48 +58,62 @@ function linksPane({ Links, Codes }) {
     el('ul', { className: 'links' }, ...Links.slice(0, MAX_LINKS).map(url => el('li', {}, linkOrText(url)))));
 }
 
-function attachmentsPane(path, attachments) {
+function attachmentsPane(mail, attachments) {
   return scrolling(...attachments.map((file, n) => el('div', { className: 'file' },
-    newTab(`${path}/attachments/${n}`, isolated(file.name || file.content_id || 'attachment')),
+    newTab(partOf(mail, `attachments/${n}`), isolated(file.name || file.content_id || 'attachment')),
     el('small', {}, `${file.type}, ${bytes(file.size)}${file.inline ? ', inline' : ''}`),
-    IMAGE_TYPE.test(file.type) && n < MAX_THUMBNAILS && el('img', { loading: 'lazy', src: `${path}/attachments/${n}`, alt: `Preview of ${file.name || 'an image'}` }),
+    IMAGE_TYPE.test(file.type) && n < MAX_THUMBNAILS && el('img', { loading: 'lazy', src: partOf(mail, `attachments/${n}`), alt: `Preview of ${file.name || 'an image'}` }),
     file.text && el('details', {}, el('summary', {}, 'Show its text'), el('pre', { dir: 'auto' }, file.text)))));
 }
 
 /** The tabs of a stored email, as [label, function that makes the pane]. */
 function emailTabs(mail, message) {
   if (!mail) return [];
-  const path = `mails/${mail.id}`, text = mail.text || message?.Text || '';
+  const text = mail.text || message?.Text || '';
   const found = message ?? { Links: [], Codes: [] };
   const inlineIDs = new Set(message?.Inline.map(part => part.ContentID));
   const files = mail.attachments.map(file => ({ ...file, inline: inlineIDs.has(file.content_id) }));
   const inline = files.filter(file => file.inline).length;
   return [
-    mail.has_html && ['HTML', () => htmlPane(path, message)],
+    mail.has_html && ['HTML', () => htmlPane(mail, message)],
     message?.HTML && ['HTML source', () => sourcePane(message.HTML)],
     (text || !mail.has_html) && ['Text', () => textPane(text)],
     found.Links.length + found.Codes.length > 0 && [found.Links.length ? `Links (${found.Links.length})` : 'Codes', () => linksPane(found)],
-    files.length > 0 && [`Attachments (${files.length - inline}${inline ? ` + ${inline} inline` : ''})`, () => attachmentsPane(path, files)],
+    files.length > 0 && [`Attachments (${files.length - inline}${inline ? ` + ${inline} inline` : ''})`, () => attachmentsPane(mail, files)],
     ['Headers', () => scrolling(fields([...mail.headers, ...mail.other_headers]))],
-    ['Raw', async () => sourcePane(await api(`${path}/raw`))],
+    ['Raw', async () => sourcePane(await api(partOf(mail, 'raw')))],
   ].filter(Boolean);
 }
 
-function tabbed(tabs) {
+/** The open tab: its label, and a function that brings it up to date. */
+let openTab = null;
+
+/** Starts with the tab of this label, or else with the first. */
+function tabbed(tabs, label) {
   const panel = el('div', { className: 'panel', role: 'tabpanel' });
-  const buttons = tabs.map(([label], i) => el('button', { role: 'tab', onclick: () => select(i) }, label));
-  async function select(i) {
+  const buttons = tabs.map(([name], i) => el('button', { role: 'tab', onclick: () => select(i).then(() => refresh({ ifChanged: true })) }, name));
+  let latest = 0;
+  async function select(i, { following = false } = {}) {
+    const [name, makePane] = tabs[i], turn = ++latest;
+    let failed = false;
     buttons.forEach((tab, j) => { tab.ariaSelected = String(i === j); });
-    const pane = await Promise.resolve(tabs[i][1]()).catch(error => notice(error.message));
-    if (buttons[i].ariaSelected === 'true') panel.replaceChildren(pane);
+    openTab = { label: name, follow: changed => (failed || (changed && name === 'Attempts')) && select(i, { following: true }) };
+    const pane = await Promise.resolve(makePane()).catch(error => {
+      failed = true;
+      return notice(error.message);
+    });
+    if (turn !== latest || (following && pane.textContent === panel.textContent)) return;
+    const scrolled = following ? panel.firstChild?.scrollTop : 0;
+    panel.replaceChildren(pane);
+    pane.scrollTop = scrolled;
   }
-  select(0);
+  select(Math.max(0, tabs.findIndex(([name]) => name === label)));
   return [el('div', { className: 'tabs', role: 'tablist' }, ...buttons), panel];
 }
 
 const closed = () => linkTo({ message: '', row: '' });
 const toolbar = (...tools) => el('div', { className: 'bar' }, el('span', { className: 'grow' }, el('a', { className: 'back', href: closed() }, '← Back')), ...tools);
-const download = mail => mail && el('a', { className: 'button', href: `mails/${mail.id}/raw`, download: `${mail.id}.eml` }, 'Download');
+const download = mail => mail && el('a', { className: 'button', href: partOf(mail, 'raw'), download: `${mail.id}.eml` }, 'Download');
 
 function summary(title, pairs, labels, problem) {
   return el('div', { className: 'summary' }, el('h2', {}, isolated(title)), fields(pairs.filter(([, value]) => value)), labels,
@@ -105,55 +122,105 @@ function summary(title, pairs, labels, problem) {
 
 async function attemptsPane(recipients, ids) {
   const queries = recipients.slice(0, MAX_TIMELINE_RECIPIENTS).map(recipient => ledgerRows({ recipient }));
-  const [lists] = await Promise.all([Promise.all(queries), loadDuplicates()]);
+  const [lists] = await Promise.all([Promise.all(queries), loadMarks()]);
   const rows = lists.flatMap(({ rows }) => attemptsOfEmail(rows, ids).slice(-MAX_TIMELINE));
   return scrolling(el('p', { className: 'dim' }, 'Attempts with this recipient and subject or key, oldest first.'), timeline(rows.sort((a, b) => a.id - b.id), ids));
 }
 
 /** The body of an old email may be gone while its row stays. */
-const storedEmail = row => api(`mails/${row}`).then(mail => ({ mail, problem: mail.problem }), error => ({ problem: error.message }));
+async function storedEmail(row, message = '') {
+  try {
+    const mail = await api(withQuery(`mails/${row}`, { message }));
+    return { mail, problem: mail.problem };
+  } catch (error) {
+    if (error.status !== 404) throw error;
+    return { problem: error.message };
+  }
+}
 
-async function messageView(id) {
+/** What can change about a message. */
+async function messageState(id) {
+  const [message] = (await api(asShown('messages', { id }))).messages;
+  if (!message) throw new Error('This message is gone: it was deleted or dropped, or the inbox was reset or restarted.');
+  return { id: message.ID, tags: message.Tags, origin: message.Mailproof };
+}
+
+async function messageView({ id }) {
   const message = await api(`api/v1/message/${encodeURIComponent(id)}`); // marks it read
-  const rows = message.Mailproof.Rows, { mail, problem } = await storedEmail(rows[0]);
+  const rows = message.Mailproof.Rows, { mail, problem } = await storedEmail(rows[0], id);
   const addresses = list => (list ?? []).filter(Boolean).map(({ Name, Address }) => Name && Address ? `\u2068${Name}\u2069 <${Address}>` : Address || Name).join(', ');
   const closeAfter = (method, body) => async () => {
     await api('api/v1/messages', method, { IDs: [message.ID], ...body });
     location.hash = closed();
   };
-  return [
-    toolbar(button('Mark unread', closeAfter('PUT', { Read: false })), download(mail), button('Delete', closeAfter('DELETE'))),
-    summary(subjectOf(message), [
-      ['From', addresses([message.From])], ['To', addresses(message.To)], ['Cc', addresses(message.Cc)], ['Bcc', addresses(message.Bcc)],
+  return {
+    tools: [button('Mark unread', closeAfter('PUT', { Read: false })), download(mail), button('Delete', closeAfter('DELETE'))],
+    head: summary(subjectOf(message), [
+      ['From', addresses([message.From]) || message.Mailproof.Sender], ['To', addresses(message.To)], ['Cc', addresses(message.Cc)], ['Bcc', addresses(message.Bcc)],
       ['Reply-To', addresses(message.ReplyTo)], ['Date', `${new Date(message.Date).toLocaleString()} · ${bytes(message.Size)}`],
     ], marks(...messageMarks(message)), problem),
-    ...tabbed([...emailTabs(mail, message), ['Attempts', () => attemptsPane([...new Set(message.Mailproof.Recipients)], rows)]]),
-  ];
+    tabs: [...emailTabs(mail, message), ['Attempts', () => attemptsPane([...new Set(message.Mailproof.Recipients)], rows)]],
+  };
 }
 
-async function attemptView(id) {
-  const isIt = row => String(row.id) === id, { q, only } = route();
-  const row = (await attemptsFor({ q, only })).rows.find(isIt);
+/** What the viewer is to show: its name in the route, what was drawn of it, and when an attempt began. */
+let viewing = { name: '' };
+
+async function attemptState(id, opened) {
+  const { q, only } = route();
+  const row = (await attemptsFor({ q, only })).rows.find(row => String(row.id) === id);
+  opened.began ??= row?.from;
+  const replaced = row && row.from !== opened.began;
+  if (replaced) throw new Error('This attempt is gone: the inbox was reset or restarted.');
   if (!row) throw new Error(`Attempt ${id} is not among those listed.`);
+  return withMarks(row);
+}
+
+async function attemptView({ row }) {
   const { mail, problem } = row.stored ? await storedEmail(row.id) : {};
   const attempts = () => row.recipient ? attemptsPane([row.recipient], [row.id]) : scrolling(timeline([row], []));
-  return [
-    toolbar(download(mail)),
-    summary(attemptTitle(row), [['From', row.sender], ['To', row.recipient], ['Key', row.key]], attemptMarks(row), problem),
-    ...tabbed([['Attempts', attempts], ...emailTabs(mail, null)]),
-  ];
+  return {
+    tools: [download(mail)],
+    head: summary(attemptTitle(row), [['From', row.sender], ['To', row.recipient], ['Key', row.key]], attemptMarks(row), problem),
+    tabs: [['Attempts', attempts], ...emailTabs(mail, null)],
+  };
 }
 
-let viewing = '';
+/** A click on the open attempt's row means the attempt that has its number now. */
+$('attempt-rows').addEventListener('click', () => { viewing.began = undefined; }, { capture: true });
 
-/** Shows the message or attempt that the route names. */
-async function drawViewer({ message, row }) {
-  const wanted = message ? `message ${message}` : row ? `row ${row}` : '';
+let latestDrawing = 0;
+
+/** Shows the message or attempt that the route names, as it is now. changed says whether the ledger may have changed. */
+async function drawViewer({ message, row }, changed) {
+  const name = message ? `message ${message}` : row ? `row ${row}` : '';
   $('viewer').querySelector('.back')?.setAttribute('href', closed());
-  if (wanted === viewing) return;
-  viewing = wanted;
-  const parts = wanted ? await (message ? messageView(message) : attemptView(row)).catch(error => [toolbar(), notice(error.message)]) : [];
-  if (wanted !== viewing) return; // another one was opened meanwhile
-  $('viewer').replaceChildren(...parts);
-  $('viewer').hidden = !wanted;
+  if (name !== viewing.name) {
+    viewing = { name };
+    openTab = null;
+  }
+  const settled = !message && !changed && viewing.drawn && !viewing.failed;
+  if (settled) return openTab?.follow(false);
+  const opened = viewing, turn = ++latestDrawing, overtaken = () => turn !== latestDrawing;
+  function show(drawn, parts) {
+    if (drawn !== opened.drawn) $('viewer').replaceChildren(...parts);
+    opened.drawn = drawn;
+    $('viewer').hidden = !name;
+  }
+  if (!name) return show('nothing', []);
+  try {
+    const state = await (message ? messageState(message) : attemptState(row, opened));
+    const drawn = JSON.stringify(state);
+    if (overtaken()) return;
+    if (drawn === opened.drawn) return await openTab?.follow(changed);
+    const { tools, head, tabs } = await (message ? messageView(state) : attemptView(state));
+    if (overtaken()) return;
+    opened.failed = false;
+    show(drawn, [toolbar(...tools), head, ...tabbed(tabs, openTab?.label)]);
+  } catch (error) {
+    if (overtaken()) return;
+    opened.failed = error instanceof Offline || error instanceof Refusal;
+    if (!opened.failed) openTab = null;
+    show(error.message, [toolbar(), notice(error.message)]);
+  }
 }

@@ -163,6 +163,10 @@ func (c Content) snippet() string {
 	if strings.TrimSpace(c.HTML) != "" {
 		text = visibleText(c.HTML, false)
 	}
+	return shorten(text)
+}
+
+func shorten(text string) string {
 	if len(text) <= maxSnippet {
 		return text
 	}
@@ -177,19 +181,22 @@ func (c Content) snippet() string {
 // searchText is what a bare term searches: addresses, subject, file names, and the HTML or else the text.
 func (m *Message) searchText() string {
 	c := m.content(false)
-	var words []string
+	words := append(addressesAndSubject(c.Fields), cmp.Or(visibleText(c.HTML, true), c.Text))
+	for _, a := range c.Attachments {
+		words = append(words, a.FileName)
+	}
+	return normalize(strings.Join(words, " "))
+}
+
+func addressesAndSubject(fields textproto.MIMEHeader) (words []string) {
 	for _, name := range []string{"From", "Subject", "To", "Cc", "Bcc", "Reply-To", "Return-Path"} {
-		field := c.Fields.Get(name)
+		field := fields.Get(name)
 		words = append(words, decode.Header(field))
 		if strings.Contains(field, `"@`) { // a query has its local parts unquoted
 			words = append(words, searchable(addresses(field)...))
 		}
 	}
-	words = append(words, cmp.Or(visibleText(c.HTML, true), c.Text))
-	for _, a := range c.Attachments {
-		words = append(words, a.FileName)
-	}
-	return normalize(strings.Join(words, " "))
+	return words
 }
 
 var (

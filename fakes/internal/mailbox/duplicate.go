@@ -26,8 +26,11 @@ func (m *Message) similarities() iter.Seq[similarity] {
 const maxCompared = 100
 
 // Copy is 1, plus the earlier messages to one of the recipients that have the same dedupe key or, without a key,
-// the same subject and content. So two password resets with different links are no duplicates.
+// the same subject and content. So two password resets with different links are no duplicates. Deleted messages count.
 func (m *Message) Copy() int {
+	if known := m.copy.Load(); known > 0 {
+		return int(known)
+	}
 	copies := 0
 	for s := range m.similarities() {
 		m.box.mu.Lock()
@@ -35,6 +38,7 @@ func (m *Message) Copy() int {
 		m.box.mu.Unlock()
 		copies = max(copies, m.copiesIn(group[:position(group, m.ID)]))
 	}
+	m.copy.Store(int64(copies + 1))
 	return copies + 1
 }
 

@@ -16,6 +16,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,6 +39,7 @@ type Box struct {
 
 	mu       sync.Mutex
 	messages []*Message // oldest first; readers share the array, so it is only appended to
+	kept     []*Message // the same with the deleted ones that the ledger still has
 	last     int64      // the newest of the ledger's messages that was taken
 	similar  map[similarity][]*Message
 	deleted  int
@@ -53,7 +55,11 @@ type Message struct {
 	tags    atomic.Pointer[[]string] // nil while they are those of the header
 	header  atomic.Pointer[Header]
 	summary atomic.Pointer[Summary]
-	text    atomic.Pointer[string] // what a bare term searches
+	snippet atomic.Pointer[string] // as the page shows it
+	copy    atomic.Int64           // 0 until it is known
+	deleted atomic.Bool
+
+	mailpitText, shownText atomic.Pointer[string] // what a bare term searches
 }
 
 // An ID has 22 letters and digits, as Mailpit's: a random prefix, and the number in the ledger.
@@ -91,19 +97,31 @@ func (m *Message) SetRead(read bool) bool { return m.read.Swap(read) != read }
 func (b *Box) All() []*Message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, first, _ := b.ledger.MessagesChanged()
-	if n := position(b.messages, first); n > 0 {
-		b.remove(b.messages[:n])
+	current := b.ledger.Messages(0)
+	known := sort.Search(len(current), func(i int) bool { return current[i].ID > b.last })
+	if known < len(b.kept) {
+		b.keepOnly(current[:known])
 	}
-	for _, stored := range b.ledger.Messages(b.last) {
+	for _, stored := range current[known:] {
 		m := &Message{Message: stored, box: b}
-		b.messages, b.last = append(b.messages, m), m.ID
+		b.messages, b.kept, b.last = append(b.messages, m), append(b.kept, m), m.ID
 		for s := range m.similarities() {
 			b.similar[s] = append(b.similar[s], m)
 		}
 	}
 	return slices.Clip(b.messages)
 }
+
+// WithDeleted is [Box.All] with the deleted messages whose room was not yet needed.
+func (b *Box) WithDeleted() []*Message {
+	b.All()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clip(b.kept)
+}
+
+// Deleted reports whether [Box.Delete] has taken the message out.
+func (m *Message) Deleted() bool { return m.deleted.Load() }
 
 // After returns the messages with a higher number, oldest first.
 func (b *Box) After(number int64) []*Message {
@@ -140,11 +158,12 @@ func (b *Box) Delete(messages []*Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := len(b.messages)
-	b.remove(messages)
-	b.deleted += before - len(b.messages)
 	for _, m := range messages {
+		m.deleted.Store(true)
 		b.ledger.MarkDeleted(m.Message)
 	}
+	b.messages = slices.DeleteFunc(slices.Clone(b.messages), (*Message).Deleted)
+	b.deleted += before - len(b.messages)
 }
 
 // Deleted counts the messages that [Box.Delete] has taken out.
@@ -154,9 +173,14 @@ func (b *Box) Deleted() int {
 	return b.deleted
 }
 
-func (b *Box) remove(messages []*Message) {
-	gone, groups := make(map[*Message]bool, len(messages)), map[similarity]bool{}
-	for _, m := range messages {
+// keepOnly forgets the messages that the ledger has dropped. remaining is in the order of b.kept.
+func (b *Box) keepOnly(remaining []*ledger.Message) {
+	gone, groups := map[*Message]bool{}, map[similarity]bool{}
+	for _, m := range b.kept {
+		if len(remaining) > 0 && remaining[0] == m.Message {
+			remaining = remaining[1:]
+			continue
+		}
 		gone[m] = true
 		for s := range m.similarities() {
 			groups[s] = true
@@ -165,7 +189,7 @@ func (b *Box) remove(messages []*Message) {
 	without := func(list []*Message) []*Message {
 		return slices.DeleteFunc(slices.Clone(list), func(m *Message) bool { return gone[m] })
 	}
-	b.messages = without(b.messages)
+	b.messages, b.kept = without(b.messages), without(b.kept)
 	for s := range groups {
 		if b.similar[s] = without(b.similar[s]); len(b.similar[s]) == 0 {
 			delete(b.similar, s)
@@ -179,7 +203,7 @@ func (b *Box) Wait(ctx context.Context, q Query, after int64) (match *Message, s
 	for {
 		changed, _, _ := b.ledger.MessagesChanged()
 		for _, m := range b.After(after) {
-			if q.match(&candidate{Message: m}) {
+			if q.match(&candidate{Message: m, asShown: q.asShown}) {
 				return m, m.ID
 			}
 			after = m.ID

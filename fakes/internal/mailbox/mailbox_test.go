@@ -86,6 +86,47 @@ func TestSearchHasNoWildcardsAndIgnoresAnyCase(t *testing.T) {
 	}
 }
 
+func TestADeletionChangesNoCopy(t *testing.T) {
+	s := newStore(ledger.Retention{Messages: 3})
+	s.add("ann@x", "\r\nticket")
+	s.add("ann@x", "\r\nticket")
+	s.Delete(s.All()[:1])
+	require.Equal(t, 2, s.All()[0].Copy())
+	for range 10 {
+		s.add("bob@x", "\r\nother")
+		s.Delete(s.All()[1:])
+	}
+	require.Len(t, s.WithDeleted(), len(s.ledger.Messages(0)))
+	require.Equal(t, 2, s.All()[0].Copy())
+}
+
+func TestThePageFindsWhatItShows(t *testing.T) {
+	s := newStore(ledger.Retention{})
+	s.add("ann@x", strings.Join([]string{
+		"X-Order: A-17\r\nContent-Type: multipart/mixed; boundary=b\r\n",
+		"Content-Type: text/plain; charset=utf-8\r\n\r\nplainword Cafe\u0301",
+		"Content-Type: text/html\r\n\r\n<style>crimson</style><a href='https://x.test/t7'>Zu&shy;stel&shy;lung</a> heute<p>morgen",
+		"Content-Type: text/html\r\n\r\nsecondword",
+		"Content-Type: text/csv; name=rows.csv\r\nContent-Disposition: attachment\r\n\r\ncsvword",
+		"Content-Type: message/rfc822\r\n\r\nSubject: Inner\r\n\r\ninnerword",
+	}, "\r\n--b\r\n")+"\r\n--b--\r\n")
+	s.add("bob@x", "Subject: Gruss\r\n\r\nSchöne Tage")
+	for search, want := range map[string]int{
+		"plainword": 1, "café": 1, `"Zustellung heute morgen"`: 1, "Zu\u00adstellung": 1, "x.test/t7": 1, "secondword": 1, "rows.csv": 1,
+		"csvword": 1, "innerword": 1, "a-17": 1, "schöne": 1, "bob@x": 1, "crimson": 0, "multipart": 0,
+	} {
+		s.Search(query(t, search)) // Mailpit's text must not take the place of the page's
+		q, err := query(t, search).AsShown()
+		require.NoError(t, err)
+		require.Len(t, s.Search(q), want, search)
+	}
+	require.Equal(t, "Schöne Tage", s.All()[1].ShownSnippet())
+	for _, search := range []string{"to:", "ticket after:", `""`} {
+		_, err := query(t, search).AsShown()
+		require.Error(t, err, search)
+	}
+}
+
 func FuzzAnyEmailAndSearch(f *testing.F) {
 	f.Add("Content-Type: multipart/mixed\r\n\r\nno boundary", "boundary")
 	f.Add("no header at all", `-"a b" larger:1k`)

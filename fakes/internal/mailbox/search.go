@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
+	"sync/atomic"
 
 	"mailproof/fakes/internal/address"
 )
@@ -16,6 +16,9 @@ type Query struct {
 	terms []term
 	// Recipients are the texts that the search expects in a recipient, in lower case.
 	Recipients []string
+
+	asShown    bool   // bare terms search what the page shows, not what Mailpit would
+	incomplete string // a term that was ignored, because it has no value
 }
 
 type term struct {
@@ -27,14 +30,27 @@ type term struct {
 // candidate is a message during one search.
 type candidate struct {
 	*Message
+	asShown  bool
 	searched *string // its text, if a term needed it
+}
+
+// text returns where the searchable text is cached, and what makes it.
+func (c *candidate) text() (cache *atomic.Pointer[string], extract func(*Message) string) {
+	if c.asShown {
+		return &c.shownText, (*Message).shownSearchText
+	}
+	return &c.mailpitText, (*Message).searchText
 }
 
 func (c *candidate) contains(text string) bool {
 	if c.searched == nil {
-		if c.searched = c.text.Load(); c.searched == nil {
-			c.searched = new(c.searchText())
+		cache, extract := c.text()
+		if c.searched = cache.Load(); c.searched == nil {
+			c.searched = new(extract(c.Message))
 		}
+	}
+	if c.asShown {
+		text = asRead(text)
 	}
 	return strings.Contains(*c.searched, text)
 }
@@ -48,7 +64,7 @@ func (q Query) match(c *candidate) bool {
 	return true
 }
 
-// maxCachedText bounds the searchable text in memory. The newest messages keep theirs.
+// maxCachedText bounds each kind of searchable text in memory. The newest messages keep theirs.
 const maxCachedText = 64 << 20
 
 // Search returns the matches, newest first.
@@ -58,7 +74,9 @@ func (b *Box) search(q Query, room int) []*Message {
 	var found []*Message
 	var c candidate
 	for _, m := range slices.Backward(b.All()) {
-		c = candidate{m, m.text.Load()}
+		c = candidate{Message: m, asShown: q.asShown}
+		cache, _ := c.text()
+		c.searched = cache.Load()
 		if q.match(&c) {
 			found = append(found, m)
 		}
@@ -68,7 +86,7 @@ func (b *Box) search(q Query, room int) []*Message {
 		if room -= len(*c.searched); room < 0 {
 			c.searched = nil
 		}
-		m.text.Store(c.searched)
+		cache.Store(c.searched)
 	}
 	return found
 }
@@ -77,6 +95,16 @@ func (b *Box) search(q Query, room int) []*Message {
 func (q Query) And(match func(*Message) bool) Query {
 	q.terms = append([]term{{match: func(c *candidate) bool { return match(c.Message) }}}, q.terms...)
 	return q
+}
+
+// AsShown makes q a search of the page. Its bare terms find all that the page shows of an email, and a term
+// without a value is an error, where Mailpit would ignore it and so match everything.
+func (q Query) AsShown() (Query, error) {
+	if q.incomplete != "" {
+		return Query{}, fmt.Errorf("the term %q has nothing to search for", q.incomplete)
+	}
+	q.asShown = true
+	return q, nil
 }
 
 const maxTerms = 100
@@ -103,6 +131,7 @@ func ParseQuery(search, zone string) (Query, error) {
 		case err != nil:
 			return q, err
 		case t.match == nil: // a prefix without a value
+			q.incomplete = word
 		case t.slow:
 			slow = append(slow, t)
 		default:
@@ -115,6 +144,9 @@ func ParseQuery(search, zone string) (Query, error) {
 		}
 	}
 	q.terms = append(q.terms, slow...)
+	if len(q.terms) == 0 {
+		q.incomplete = strings.TrimSpace(search)
+	}
 	return q, nil
 }
 
@@ -233,45 +265,4 @@ func parseSize(text string) int64 {
 		n *= 1 << 20
 	}
 	return int64(min(n, 1<<62))
-}
-
-var (
-	dayLayouts = []string{
-		"2006-1-2", "2006/1/2", "2006.1.2", "1/2/2006", "1/2/06", "20060102", "Jan 2 2006", "January 2 2006",
-		"2 Jan 2006", "2 January 2006", "Mon 2 Jan 2006", "Mon Jan 2 2006", "2006-01", "2006/01", "2006",
-		"20060102150405", "200601021504", "2-Jan-2006", "2-Jan-06", "2.1.2006",
-	}
-	timeLayouts = []string{"", "T15:04:05", " 15:04:05", "T15:04", " 15:04", " 3:04:05 PM", " 3:04 PM", " 3:04PM"}
-	zoneLayouts = []string{"", "Z07:00", "Z0700", " Z07:00", " Z0700", " GMT-0700", " MST"}
-	// JavaScript writes the name of the zone after its offset.
-	zoneName = regexp.MustCompile(`( GMT[+-]\d{4}) .*`)
-)
-
-// ParseDate reads a date with or without a time, or Unix time in seconds or milliseconds.
-func ParseDate(text, zone string) (time.Time, error) {
-	location := time.Local
-	if zone != "" {
-		var err error
-		if location, err = time.LoadLocation(zone); err != nil {
-			return time.Time{}, fmt.Errorf("tz=%q is no time zone such as Europe/Paris", zone)
-		}
-	}
-	given := text
-	text = zoneName.ReplaceAllString(strings.ToUpper(normalize(text)), "$1")
-	switch n, err := strconv.ParseInt(text, 10, 64); {
-	case err == nil && len(text) == 10:
-		return time.Unix(n, 0), nil
-	case err == nil && len(text) == 13:
-		return time.UnixMilli(n), nil
-	}
-	for _, day := range dayLayouts {
-		for _, clock := range timeLayouts {
-			for _, offset := range zoneLayouts {
-				if t, err := time.ParseInLocation(day+clock+offset, text, location); err == nil {
-					return t, nil
-				}
-			}
-		}
-	}
-	return time.Time{}, fmt.Errorf("%q is no date such as 2025-04-30 or 2025-04-30T15:04:05Z", given)
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/mail"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,6 +28,7 @@ type common struct {
 type origin struct {
 	Rows       []int64
 	Recipients []string
+	Sender     string `json:",omitempty"`
 	Transport  string
 	Fault      string `json:",omitempty"`
 	Copy       int
@@ -46,7 +48,7 @@ func commonOf(m *mailbox.Message, problem string) common {
 	return common{
 		ID: m.PublicID(), MessageID: h.MessageID, From: h.From, To: h.To, Cc: h.Cc, Bcc: h.Bcc, ReplyTo: orEmpty(h.ReplyTo),
 		Subject: h.Subject, Username: m.Username, Tags: m.Tags(), Size: m.RawSize(),
-		Mailproof: origin{m.Rows, m.Recipients, m.Transport, m.Fault(), m.Copy(), problem},
+		Mailproof: origin{m.Rows, m.Recipients, m.Sender, m.Transport, m.Fault(), m.Copy(), problem},
 	}
 }
 
@@ -94,15 +96,25 @@ func page(messages []*mailbox.Message, start, limit int) []*mailbox.Message {
 	return messages[:min(limit, len(messages))]
 }
 
+// fromPage reports whether a request wants emails as the fake's own page reads them, not as Mailpit does.
+func fromPage(r *http.Request) bool { return r.URL.Query().Get("as") == "page" }
+
 // find runs a search, within the request's parameter before if it has one.
 func (a *API) find(r *http.Request, search string) ([]*mailbox.Message, error) {
 	params := r.URL.Query()
 	q, err := mailbox.ParseQuery(search, params.Get("tz"))
+	if err == nil && fromPage(r) {
+		q, err = q.AsShown()
+	}
 	if err != nil {
 		return nil, err
 	}
+	if fromPage(r) && params.Has("id") { // unlike fetching the message, this leaves it unread
+		named := a.Box.Get(params.Get("id"))
+		q = q.And(func(m *mailbox.Message) bool { return slices.Contains(named, m) })
+	}
 	if params.Get("before") != "" {
-		before, err := mailbox.ParseDate(params.Get("before"), "")
+		before, err := mailbox.ParseDate(params.Get("before"), params.Get("tz"))
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +144,7 @@ func (a *API) list(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Query().Get("before") != "" { // Mailpit counts the whole mailbox all the same
 		found = a.Box.All()
 	}
-	return a.writeList(w, found, shown, start)
+	return a.writeList(w, r, found, shown, start)
 }
 
 func (a *API) search(w http.ResponseWriter, r *http.Request) error {
@@ -141,15 +153,18 @@ func (a *API) search(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	start, limit := paging(r.URL.Query())
-	return a.writeList(w, found, page(found, start, limit), start)
+	return a.writeList(w, r, found, page(found, start, limit), start)
 }
 
-func (a *API) writeList(w http.ResponseWriter, found, shown []*mailbox.Message, start int) error {
+func (a *API) writeList(w http.ResponseWriter, r *http.Request, found, shown []*mailbox.Message, start int) error {
 	all := a.Box.All()
 	tags, _ := mailbox.CountTags(all)
 	rows := make([]row, len(shown))
 	for i, m := range shown {
 		rows[i] = rowOf(m)
+		if fromPage(r) {
+			rows[i].Snippet = m.ShownSnippet()
+		}
 	}
 	return writeJSON(w, map[string]any{
 		"total": len(all), "unread": countUnread(all), "tags": tags, "start": start, "count": len(rows),
