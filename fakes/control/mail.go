@@ -66,7 +66,9 @@ func (h *handler) messageOf(row int64) string {
 
 // marks says what the inbox knows of the ledger's rows: which stored a duplicate, and whose message was deleted.
 func (h *handler) marks(w http.ResponseWriter, _ *http.Request) {
-	duplicates, duplicateRows, deletedRows := 0, []int64{}, []int64{}
+	duplicates := 0
+	duplicateRows := []int64{}
+	deletedRows := []int64{}
 	for _, m := range h.inbox.Box.WithDeleted() {
 		if m.Copy() > 1 {
 			duplicates++

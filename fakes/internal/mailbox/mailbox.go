@@ -104,7 +104,9 @@ func (b *Box) All() []*Message {
 	}
 	for _, stored := range current[known:] {
 		m := &Message{Message: stored, box: b}
-		b.messages, b.kept, b.last = append(b.messages, m), append(b.kept, m), m.ID
+		b.messages = append(b.messages, m)
+		b.kept = append(b.kept, m)
+		b.last = m.ID
 		for s := range m.similarities() {
 			b.similar[s] = append(b.similar[s], m)
 		}
@@ -175,7 +177,8 @@ func (b *Box) Deleted() int {
 
 // keepOnly forgets the messages that the ledger has dropped. remaining is in the order of b.kept.
 func (b *Box) keepOnly(remaining []*ledger.Message) {
-	gone, groups := map[*Message]bool{}, map[similarity]bool{}
+	gone := map[*Message]bool{}
+	groups := map[similarity]bool{}
 	for _, m := range b.kept {
 		if len(remaining) > 0 && remaining[0] == m.Message {
 			remaining = remaining[1:]
@@ -189,7 +192,8 @@ func (b *Box) keepOnly(remaining []*ledger.Message) {
 	without := func(list []*Message) []*Message {
 		return slices.DeleteFunc(slices.Clone(list), func(m *Message) bool { return gone[m] })
 	}
-	b.messages, b.kept = without(b.messages), without(b.kept)
+	b.messages = without(b.messages)
+	b.kept = without(b.kept)
 	for s := range groups {
 		if b.similar[s] = without(b.similar[s]); len(b.similar[s]) == 0 {
 			delete(b.similar, s)

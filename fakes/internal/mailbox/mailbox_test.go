@@ -113,7 +113,7 @@ func TestThePageFindsWhatItShows(t *testing.T) {
 	s.add("bob@x", "Subject: Gruss\r\n\r\nSchöne Tage")
 	for search, want := range map[string]int{
 		"plainword": 1, "café": 1, `"Zustellung heute morgen"`: 1, "Zu\u00adstellung": 1, "x.test/t7": 1, "secondword": 1, "rows.csv": 1,
-		"csvword": 1, "innerword": 1, "a-17": 1, "schöne": 1, "bob@x": 1, "crimson": 0, "multipart": 0,
+		"csvword": 1, "innerword": 1, "a-17": 1, "schöne": 1, "bob@x": 1, "from:shop@x": 2, "crimson": 0, "multipart": 0,
 	} {
 		s.Search(query(t, search)) // Mailpit's text must not take the place of the page's
 		q, err := query(t, search).AsShown()

@@ -45,7 +45,8 @@ func (c *candidate) text() (cache *atomic.Pointer[string], extract func(*Message
 func (c *candidate) contains(text string) bool {
 	if c.searched == nil {
 		cache, extract := c.text()
-		if c.searched = cache.Load(); c.searched == nil {
+		c.searched = cache.Load()
+		if c.searched == nil {
 			c.searched = new(extract(c.Message))
 		}
 	}
@@ -199,7 +200,7 @@ func hasInline(c *candidate) bool { return c.Summary().inline > 0 }
 
 // prefixes are the terms whose value is a text, which they get normalized.
 var prefixes = map[string]func(c *candidate, value string) bool{
-	"from":       func(c *candidate, v string) bool { return strings.Contains(c.Header().from, v) },
+	"from":       isFrom,
 	"to":         func(c *candidate, v string) bool { return strings.Contains(c.Header().to, v) },
 	"cc":         func(c *candidate, v string) bool { return strings.Contains(c.Header().cc, v) },
 	"bcc":        func(c *candidate, v string) bool { return strings.Contains(c.Header().bcc, v) },
@@ -212,6 +213,15 @@ var prefixes = map[string]func(c *candidate, value string) bool{
 		h := c.Header()
 		return slices.ContainsFunc([]string{h.to, h.from, h.cc, h.bcc, h.replyTo}, func(s string) bool { return strings.Contains(s, v) })
 	},
+}
+
+// isFrom goes by the envelope where the page does, which is when the header names no sender.
+func isFrom(c *candidate, value string) bool {
+	h := c.Header()
+	if c.asShown && h.From.Name == "" && h.From.Address == "" {
+		return strings.Contains(normalize(c.Sender), value)
+	}
+	return strings.Contains(h.from, value)
 }
 
 func parseTerm(word, zone string) (term, error) {
