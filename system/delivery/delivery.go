@@ -100,6 +100,8 @@ type Row struct {
 	BackupRejected bool
 	// UnrenderableSince is when a process first found that its templates do not fit the message. A replay clears it.
 	UnrenderableSince *time.Time
+	// LateRequest is set on a tombstone once the request that it stops has arrived.
+	LateRequest LateRequest
 
 	// Attachments are set only for rendering, from [Store.Attachments].
 	Attachments []contract.Attachment
@@ -121,7 +123,7 @@ func (r *Row) dest() []any {
 		&r.CancelAsked, &r.LateAccepted, &r.LateProviderID,
 		&r.LockedUntil, &r.NextAttemptAt, &r.SendAfter, &r.ExpiresAt, &r.PublishedAt, &r.DLQPublishedAt,
 		&r.FirstClaimedAt, &r.ProviderMsgID, &r.LastError, &r.Recoveries, &r.CreatedAt, &r.ChangedAt, &r.SentAt, &r.Version,
-		&r.DiscardedAt, &r.Provider, &r.ProviderToken, &r.BackupRejected, &r.UnrenderableSince,
+		&r.DiscardedAt, &r.Provider, &r.ProviderToken, &r.BackupRejected, &r.UnrenderableSince, &r.LateRequest,
 	}
 }
 
@@ -361,6 +363,7 @@ func (s *Store) lookAtInserted(ctx context.Context, rows []NewRow, others []int,
 			madeBy[inserted.ID] = i
 		}
 	}
+	var late lateRequests
 	for _, i := range others {
 		r, ok := byKey[rows[i].DedupeKey]
 		clash := !ok || madeBy[r.ID] > i // a later input got the key, so it was free
@@ -376,8 +379,9 @@ func (s *Store) lookAtInserted(ctx context.Context, rows []NewRow, others []int,
 		}
 		out[i] = Inserted{ID: r.ID, Status: r.Status, Published: r.PublishedAt != nil, Scheduled: r.SendAfter != nil, Clash: clash}
 		out[i].OtherContent, out[i].OtherTime = campaignDiffers(rows[i], r)
+		late.add(r, rows[i])
 	}
-	return nil
+	return s.noteLateRequests(ctx, late)
 }
 
 // insertColumns are the arrays that the insert statement takes, one element for

@@ -25,6 +25,7 @@ RETURNING ` + columns
 const sqlErase = `-- erase
 WITH erased AS (
   UPDATE notifications n SET recipient = '', payload = '{}',
+    late_request = CASE WHEN n.event_id IS NULL THEN coalesce(n.late_request, '` + string(ErasedFirst) + `') END,
     last_error = CASE WHEN n.last_error = '` + SuppressedError + `' THEN n.last_error END
   WHERE n.id = ANY($1::uuid[])
     AND coalesce(n.status IN ('SENT', 'CANCELLED', 'EXPIRED') OR n.status = 'UNKNOWN' AND n.cancel_requested, false)

@@ -138,6 +138,7 @@ func (s *Store) storeRequests(ctx context.Context, all []NewRequest, now time.Ti
 		return nil, err
 	}
 	results := make([]RequestResult, len(all))
+	var late lateRequests
 	for _, key := range taken {
 		i := positions[key.Key]
 		if !bytes.Equal(key.Digest, digests[i]) || slices.Contains(occupied, key.Key) {
@@ -150,8 +151,11 @@ func (s *Store) storeRequests(ctx context.Context, all []NewRequest, now time.Ti
 		}
 		state.New = key.New
 		results[i].State = state
+		if r := all[i].Request; !state.Deleted {
+			late.add(state.Row, NewRow{Type: r.Type(), Channel: r.Type().Channel(), Recipient: address.Trim(r.To), Stale: all[i].Expired})
+		}
 	}
-	return results, nil
+	return results, s.noteLateRequests(ctx, late)
 }
 
 // insertRequests makes the rows of keys that were just taken. It frees and returns those keys that a booking's

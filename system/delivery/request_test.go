@@ -166,6 +166,7 @@ func runRequests(t *testing.T, s *Store) {
 	ctx, r := t.Context(), reminder("explained", "3", 1)
 	must(s.RequestEach(ctx, []NewRequest{{Request: r}, {Request: invoice("2")}}, time.Now()))(t)
 	must(s.CancelRequestedEach(ctx, []string{r.Key, "1", "never-seen"}))(t)
+	must(s.Request(ctx, invoice("never-seen"), time.Now(), false))(t)
 	must(s.Requested(ctx, "1"))(t)
 	explainOnly(t, s, sqlFreeKey, []string{"request:4"})
 	explainOnly(t, s, sqlLockCancelled, `{"5": 1, "6": 1}`)

@@ -129,7 +129,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 	return r.Do(ctx, "wait for the tables", nil, func(ctx context.Context) error {
 		var ok bool
 		err := pool.QueryRow(ctx, `SELECT to_regclass('notifications') IS NOT NULL AND to_regclass('alerts') IS NOT NULL
-			AND to_regclass('parked_events_open') IS NOT NULL AND to_regclass('cancelled_bookings') IS NOT NULL AND to_regclass('failed_attempts') IS NOT NULL
+			AND to_regclass('parked_events_names') IS NOT NULL AND to_regclass('cancelled_bookings') IS NOT NULL AND to_regclass('failed_attempts') IS NOT NULL
 			AND to_regclass('dlq_audit') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL AND to_regclass('sms_attempts') IS NOT NULL
 			AND to_regclass('notification_requests') IS NOT NULL AND to_regproc('resent_row_deleted') IS NOT NULL
 			AND to_regclass('outbox') IS NOT NULL AND to_regclass('suppressions') IS NOT NULL AND to_regclass('bounce_key') IS NOT NULL
@@ -137,7 +137,7 @@ func waitForSchema(ctx context.Context, pool *pgxpool.Pool, r retry.Retrier) err
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('kafka_positions') AND attname = 'topic_id')
 			AND to_regclass('purged_campaigns') IS NOT NULL AND to_regclass('kafka_outage') IS NOT NULL AND to_regclass('alerts_unposted') IS NOT NULL
 			AND to_regclass('suppressions_rejected') IS NOT NULL AND to_regclass('log_reader') IS NOT NULL AND to_regclass('readiness_failures') IS NOT NULL
-			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'unrenderable_since')`).Scan(&ok)
+			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'late_request')`).Scan(&ok)
 		if err == nil && !ok {
 			err = errNoSchema
 		}

@@ -5,7 +5,6 @@ package search
 import (
 	"context"
 	"fmt"
-	netmail "net/mail"
 	"regexp"
 	"strings"
 	"time"
@@ -45,10 +44,7 @@ func Parse(typed string) Query {
 		return r
 	}, typed))}
 	if strings.Contains(q.Text, "@") {
-		q.Address = strings.TrimPrefix(q.Text, "mailto:")
-		if parsed, err := netmail.ParseAddress(q.Address); err == nil {
-			q.Address = parsed.Address
-		}
+		q.Address = addressIn(q.Text)
 	}
 	digits := notDigit.ReplaceAllString(strings.Replace(q.Text, "(0)", "", 1), "")
 	if phoneLike.MatchString(q.Text) && len(digits) >= indexedDigits {
@@ -74,11 +70,19 @@ func (q Query) Args() []any {
 		recipients = []string{q.suffix[len(q.suffix)-indexedDigits:]}
 	}
 	if q.Address != "" {
-		// In the C locale, Postgres folds only ASCII. It then finds other letters as typed, or all in one case.
-		recipients = append(address.Spellings(q.Address), q.Address, q.Text, strings.ToUpper(q.Address))
+		recipients = q.spellings()
 		hashes = address.Hashes(q.Address)
 	}
 	return []any{q.Text, []string{q.Text, contract.RequestKey(q.Text)}, recipients, q.prefix, q.suffix, hashes}
+}
+
+// spellings are those in which the address may be stored.
+func (q Query) spellings() []string {
+	if q.Address == "" {
+		return nil
+	}
+	// In the C locale, Postgres folds only ASCII. It then finds other letters as typed, or all in one case.
+	return append(address.Spellings(q.Address), q.Address, q.Text, strings.ToUpper(q.Address))
 }
 
 // Newest returns the ids of the newest messages, at most limit.

@@ -72,7 +72,7 @@ func (m Facts) Answer() Answer {
 	case delivery.Expired:
 		return Answer{Bad, "No", "It expired before it could be sent.", reply}
 	case delivery.Cancelled:
-		return Answer{Tone: Neutral, Short: "No", Text: whyCancelled(r)}
+		return cancelledAnswer(r)
 	}
 	return waitingAnswer(r, reply)
 }
@@ -114,12 +114,24 @@ func (m Facts) sentAnswer() Answer {
 	return Answer{Tone: Good, Short: "Sent", Text: fmt.Sprintf(text, Clock(*r.SentAt))}
 }
 
+// cancelledAnswer does not say no for a tombstone that may stand in the place of a deleted row.
+// That of a request never does, because its key outlives the retention.
+func cancelledAnswer(r delivery.Row) Answer {
+	const perhapsSent = " If it was first requested so long ago that its record is deleted, it may have been sent then."
+	isTombstone := r.EventID == nil && r.CampaignID == nil && !contract.IsRequestKey(r.DedupeKey)
+	switch {
+	case isTombstone && r.LateRequest == delivery.StaleRequest:
+		return Answer{Tone: Neutral, Short: "Cancelled", Text: "It was cancelled, and an old request for it arrived afterwards." + perhapsSent}
+	case isTombstone && r.LateRequest != delivery.FreshRequest:
+		return Answer{Tone: Neutral, Short: "Cancelled", Text: "It was cancelled, and no request for it is on record." + perhapsSent}
+	}
+	return Answer{Tone: Neutral, Short: "No", Text: whyCancelled(r)}
+}
+
 func whyCancelled(r delivery.Row) string {
 	switch {
 	case r.LastError != nil && *r.LastError == delivery.SuppressedError:
 		return "It was not sent, because this address gets no marketing."
-	case r.EventID == nil:
-		return "It was cancelled before it was requested. If it was requested before the retention, it may have been sent then."
 	case r.CampaignID != nil && r.Recipient != "":
 		return "Its campaign was stopped before it was sent."
 	}

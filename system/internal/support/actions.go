@@ -49,13 +49,27 @@ func (a action) For(path, user string) action {
 
 var sendsNothing = notice{neutral, "No duplicate: nothing is sent."}
 
-var doneNotices = map[string]notice{
-	"replay":          {good, "Replayed. Reload in a moment to see the outcome."},
-	"discard":         {good, "Discarded."},
-	"discard-unknown": {good, "Discarded."},
-	"send-again":      {good, "A copy is on its way. Reload in a moment to see the outcome."},
-	"found":           {good, "Recorded as arrived."},
-	"handled":         {good, "Marked as handled."},
+// noticeOf confirms an action for as long as that is still true, because a reload asks for the notice again.
+func noticeOf(done string, r delivery.Row, traced trace.Mail, m message) notice {
+	isWaiting := func(s summary) bool { return s.Tone == waiting }
+	isDiscard := done == "discard" || done == "discard-unknown"
+	switch {
+	case done == "replay" && isAudited(traced, done) && isWaiting(m.summary):
+		return notice{neutral, "Replayed. Reload in a moment to see the outcome."}
+	case done == "send-again" && slices.ContainsFunc(m.Others, isWaiting):
+		return notice{neutral, "A copy is on its way. Reload in a moment to see the outcome."}
+	case isDiscard && factsOf(r, traced).IsDiscarded():
+		return notice{good, "Discarded."}
+	case done == "found" && isAudited(traced, done) && m.Tone == good:
+		return notice{good, "Recorded as arrived."}
+	case done == "handled" && isAudited(traced, done):
+		return notice{good, "Marked as handled."}
+	}
+	return notice{}
+}
+
+func isAudited(traced trace.Mail, action string) bool {
+	return slices.ContainsFunc(traced.Audit, func(e dlq.Entry) bool { return e.Action == action })
 }
 
 func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, state string) (all []action) {
@@ -69,16 +83,23 @@ func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, sta
 	open := !factsOf(r, traced).IsDiscarded()
 	sendable := r.Recipient != "" && !cancelled
 	repeatable := r.Status == delivery.Sent || r.Status == delivery.Expired || unknown
-	const kept = " Its content is deleted after the retention."
+	kept := " Its content is deleted after the retention."
+	if sendable {
+		kept += " Until then, an operator can still send it."
+	}
 	risk := duplicateRisk(append([]summary{m.summary}, m.Others...))
-	offer(dead && sendable, "replay", "Replay", "Tries to send it again, to the same recipient. Fix the cause first.", risk)
+	replays := "Tries to send it again, to the same recipient. Fix the cause first."
+	if !open {
+		replays = "It was discarded, and this overrules that decision. " + replays
+	}
+	offer(dead && sendable, "replay", "Replay", replays, risk)
 	offer(repeatable && sendable && !isCopy(r), "send-again", "Send again",
 		"Sends a copy to the same recipient. Any code or link in it stays the same, and may have expired.", risk)
 	offer(unknown, "found", "Record as arrived", "Use this if the recipient or the provider confirms it.", sendsNothing)
-	offer(dead && open, "discard", "Discard", "Closes it for good."+kept, sendsNothing)
-	offer(unknown && open, "discard-unknown", "Discard", "Closes it for good, and ends its alert."+kept, sendsNothing)
+	offer(dead && open, "discard", "Discard", "Takes it off the first screen."+kept, sendsNothing)
+	offer(unknown && open, "discard-unknown", "Discard", "Takes it off the first screen, and ends its alert."+kept, sendsNothing)
 	lost := m.Tone == bad && (r.Status == delivery.Sent || r.Status == delivery.Expired)
-	handled := slices.ContainsFunc(traced.Audit, func(e dlq.Entry) bool { return e.Action == "handled" })
+	handled := isAudited(traced, "handled")
 	listed := lost && sendable && r.Type != contract.Marketing
 	offer(listed && !handled, "handled", "Mark as handled", "Takes it off the first screen. Use this if the recipient was reached in another way, or cannot be.", sendsNothing)
 	return all
@@ -162,7 +183,8 @@ func (p *page) actOnMessage(ctx context.Context, s submission) (screen, error) {
 		return problem(http.StatusServiceUnavailable, "This may not have been done",
 			"The database or the queue did not respond. Go back and reload: the timeline shows whether it was done."), nil
 	}
-	conflict, err := p.message(ctx, s.target, notice{unsure, text})
+	conflict, err := p.message(ctx, s.target, "")
+	conflict.Notice = notice{unsure, text}
 	conflict.status = http.StatusConflict
 	return conflict, err
 }

@@ -3,6 +3,7 @@ package support
 import (
 	"cmp"
 	"encoding/json"
+	"strconv"
 	"time"
 
 	"mailproof/system/contract"
@@ -34,6 +35,8 @@ type summary struct {
 	Key, Kind, To string
 	Created       time.Time
 	Deleted       bool // only its key and outcome are left
+	// TicketCancelled is set in a list, where the answer does not tell of the cancellation.
+	TicketCancelled bool
 }
 
 // summarise needs the reports and the audit of m.
@@ -50,6 +53,8 @@ func summariseDeleted(r delivery.Row) summary {
 	return summary{answer: a, Key: r.DedupeKey, Kind: "Message", Created: cmp.Or(r.CreatedAt, r.ChangedAt), Deleted: true}
 }
 
+func isTicket(r delivery.Row) bool { return r.BookingID != "" && !contract.IsRequestKey(r.DedupeKey) }
+
 // kindOf names a message by its template or campaign. A subject may have a code.
 func kindOf(r delivery.Row) string {
 	kind := "Email"
@@ -63,7 +68,9 @@ func kindOf(r delivery.Row) string {
 		kind += " of the campaign “" + *r.CampaignID + "”"
 	case r.Type == contract.Marketing:
 		kind = "Marketing email"
-	case !contract.IsRequestKey(r.DedupeKey):
+	case isTicket(r) && r.Generation > 1:
+		kind += " with confirmation " + strconv.Itoa(r.Generation) + " of the reopened booking " + r.BookingID
+	case isTicket(r):
 		kind += " with the confirmation of " + r.BookingID
 	case request.Template != "":
 		kind += " “" + request.Template + "”"

@@ -55,12 +55,25 @@ func unlessNoRow(err error) error {
 	return err
 }
 
-func (p *page) message(ctx context.Context, key string, n notice) (screen, error) {
-	// Before the rows: if they change in between, the forms are stale, and not the rows that they stand under.
-	state, err := stateOf(ctx, p.db, key)
-	if err != nil {
-		return screen{}, err
+// message shows one state of a message: it reads again if that has changed between its statements.
+// done is the action that has led here, if any.
+func (p *page) message(ctx context.Context, key, done string) (screen, error) {
+	var s screen
+	var shown string
+	for {
+		state, err := stateOf(ctx, p.db, key)
+		if err != nil || state == shown {
+			return s, err
+		}
+		s, err = p.messageIn(ctx, state, key, done)
+		if err != nil {
+			return s, err
+		}
+		shown = state
 	}
+}
+
+func (p *page) messageIn(ctx context.Context, state, key, done string) (screen, error) {
 	sendings, err := p.store.Sendings(ctx, key)
 	i := slices.IndexFunc(sendings, func(r delivery.Row) bool { return r.DedupeKey == key })
 	if i < 0 {
@@ -89,7 +102,7 @@ func (p *page) message(ctx context.Context, key string, n notice) (screen, error
 	m.Actions = actionsOf(r, traced, m, cancelled, state)
 	m.addRemarks(r, traced, suppression)
 	slices.SortStableFunc(m.Timeline, func(a, b moment) int { return a.At.Compare(b.At) })
-	return screen{Template: "message", Title: m.Kind, Notice: n, Body: m}, err
+	return screen{Template: "message", Title: m.Kind, Notice: noticeOf(done, r, traced, m), Body: m}, err
 }
 
 // addCancellation reports whether a cancellation of the message was received.
@@ -99,7 +112,11 @@ func (p *page) addCancellation(ctx context.Context, r delivery.Row, m *message) 
 		return false, err
 	}
 	if c != nil && c.Generation >= r.Generation {
-		m.Timeline = append(m.Timeline, moment{At: c.CancelledAt, Text: "The cancellation of " + r.BookingID + " was received."})
+		text := "The cancellation of " + r.BookingID + " was received."
+		if c.Generation > r.Generation { // only the time of the latest one is kept
+			text = "The latest cancellation of " + r.BookingID + " was received, after the booking was reopened."
+		}
+		m.Timeline = append(m.Timeline, moment{At: c.CancelledAt, Text: text})
 		if r.Status == delivery.Sent {
 			m.Remarks = append(m.Remarks, "It was cancelled too late to stop it.")
 		}

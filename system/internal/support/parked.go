@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"mailproof/system/internal/holds"
+	"mailproof/system/internal/search"
 	"mailproof/system/parked"
 )
 
@@ -20,6 +21,9 @@ type event struct {
 	Reason   string
 	ParkedAt time.Time
 	Actions  []action
+
+	DiscardedAt *time.Time
+	DiscardedBy string
 }
 
 // Previous is the position of the page that starts with the event.
@@ -32,20 +36,33 @@ type parkedRow struct {
 	ParkedAt   time.Time
 	BookingID  string
 	Generation int
+	DecidedAt  *time.Time
+	Actor      string
 }
 
-func (p *page) parkedRows(ctx context.Context, after int64, limit int, key string) ([]parkedRow, error) {
+func (p *page) parkedRows(ctx context.Context, after int64, limit int) ([]parkedRow, error) {
 	if p.Parked == nil {
 		return nil, nil
 	}
-	return collect[parkedRow](ctx, p.db, sqlParked, after, limit, key)
+	return collect[parkedRow](ctx, p.db, sqlParked, after, limit)
 }
 
-// events returns a page of the open events, the oldest first: those of a booking or request, or all with "".
-func (p *page) events(ctx context.Context, after int64, key string) (events []event, more bool, err error) {
-	rows, err := p.parkedRows(ctx, after, pageSize+1, key)
-	if len(rows) == 0 {
+// eventsAbout returns a page of the open and the discarded events that a search finds.
+func (p *page) eventsAbout(ctx context.Context, q search.Query) (events []event, more bool, err error) {
+	if p.Parked == nil {
+		return nil, false, nil
+	}
+	rows, err := collect[parkedRow](ctx, p.db, sqlParkedAbout, append(q.ParkedArgs(), q.Text, pageSize+1)...)
+	if err != nil {
 		return nil, false, err
+	}
+	return p.events(ctx, rows)
+}
+
+// events returns a page of the rows.
+func (p *page) events(ctx context.Context, rows []parkedRow) (events []event, more bool, err error) {
+	if len(rows) == 0 {
+		return nil, false, nil
 	}
 	bare := make([]parked.Event, min(len(rows), pageSize))
 	for i := range bare {
@@ -54,6 +71,8 @@ func (p *page) events(ctx context.Context, after int64, key string) (events []ev
 	held, err := holds.OfEvents(ctx, p.db, bare)
 	for _, r := range rows[:len(bare)] {
 		e := event{ID: r.ID, Key: identifier(string(r.Key), nil), Reason: redact(r.Reason, nil), ParkedAt: r.ParkedAt}
+		e.DiscardedAt = r.DecidedAt
+		e.DiscardedBy = r.Actor
 		id := strconv.FormatInt(r.ID, 10)
 		replay := action{Do: "replay", Label: "Replay", Effect: "Handles the event as if it arrived now. Fix the cause first.", Target: id}
 		discard := action{Do: "discard", Label: "Discard", Effect: "Gives the event up.", Target: id}
@@ -70,9 +89,18 @@ func (p *page) events(ctx context.Context, after int64, key string) (events []ev
 	return events, len(rows) > pageSize, err
 }
 
+var eventNotices = map[string]notice{
+	"replay":  {neutral, "The event was replayed. Search for its booking or key to see the outcome."},
+	"discard": {good, "Discarded."},
+}
+
 func (p *page) parkedEvents(ctx context.Context, after string, n notice) (screen, error) {
 	from, _ := strconv.ParseInt(after, 10, 64) // anything else is the start
-	events, more, err := p.events(ctx, from, "")
+	rows, err := p.parkedRows(ctx, from, pageSize+1)
+	if err != nil {
+		return screen{}, err
+	}
+	events, more, err := p.events(ctx, rows)
 	l := list{Parked: events}
 	if more {
 		l.Older = fmt.Sprint("?after=", events[len(events)-1].ID)

@@ -50,6 +50,8 @@ type list struct {
 	Messages    []summary
 	Older       string // the link to the next page
 	Parked      []event
+	MoreParked  bool
+	Address     string // that was searched for, if more was typed
 	Suppression string
 	Retention   time.Duration
 }
@@ -106,10 +108,15 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 		if err == nil && r.Status == delivery.Unknown {
 			err = p.Pool.QueryRow(ctx, sqlArrived, r.ID).Scan(&arrived)
 		}
+		var cancelled bool
+		if err == nil && isTicket(r) {
+			cancelled, err = holds.Received(ctx, p.db, r)
+		}
 		if err != nil {
 			return nil, err
 		}
 		s := summarise(r, m)
+		s.TicketCancelled = cancelled && r.Status.Settled() && r.Status != delivery.Cancelled
 		if arrived {
 			s.Text = strings.Replace(s.Text, story.AskRecipient, " "+anotherSucceeded, 1)
 		}
@@ -126,20 +133,23 @@ func (p *page) search(ctx context.Context, q search.Query, after string) (screen
 	if err == nil && after == "" {
 		err = p.addContext(ctx, q, &l)
 	}
+	if q.Address != q.Text {
+		l.Address = q.Address
+	}
 	return screen{Template: "results", Title: "Messages for " + q.Text, Query: q.Text, Body: l}, err
 }
 
 // addContext adds what explains a missing message: a parked event, a suppression, or the retention.
 func (p *page) addContext(ctx context.Context, q search.Query, l *list) (err error) {
-	key := strings.TrimPrefix(q.Text, contract.RequestKey(""))
-	if l.Parked, _, err = p.events(ctx, 0, key); err != nil {
+	l.Parked, l.MoreParked, err = p.eventsAbout(ctx, q)
+	if err != nil {
 		return err
 	}
 	l.Suppression, err = p.suppression(ctx, q.Address)
 	if err != nil {
 		return err
 	}
-	request, err := p.store.Requested(ctx, key)
+	request, err := p.store.Requested(ctx, strings.TrimPrefix(q.Text, contract.RequestKey("")))
 	if err != nil {
 		return unlessNoRow(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/internal/arrival"
+	"mailproof/system/internal/search"
 	"mailproof/system/internal/smscap"
 )
 
@@ -67,11 +68,21 @@ const (
 INSERT INTO dlq_audit (action, notification_id, dedupe_key, row_version, actor, reason)
 SELECT 'handled', n.id, n.dedupe_key, n.version, $2, $3 FROM notifications n WHERE n.dedupe_key = $1 AND n.status IN ('SENT', 'EXPIRED')`
 
-	// sqlParked reads no body. With a key ($3) it reads all open events.
+	// sqlParked reads no body.
 	sqlParked = `-- parked
-SELECT id, record_key, reason, parked_at, coalesce(booking_id, ''), coalesce(generation, 0) FROM parked_events
-WHERE decided_at IS NULL AND id > $1 AND ($3 = '' OR record_key = convert_to($3, 'UTF8') OR booking_id = $3)
-ORDER BY id LIMIT $2`
+SELECT ` + parkedColumns + ` FROM parked_events WHERE decided_at IS NULL AND id > $1 ORDER BY id LIMIT $2`
+
+	// sqlParkedAbout returns the open events of a search and then the discarded ones, each the newest first, at most $4.
+	// The booking ($3) of a cancellation may have been only in its headers.
+	sqlParkedAbout = `-- parked_about
+SELECT ` + parkedColumns + ` FROM parked_events
+WHERE id = ANY(ARRAY(` + search.ParkedSQL + `
+  UNION ALL
+  SELECT id FROM parked_events WHERE booking_id = $3 AND decided_at IS NULL))
+  AND decision IS DISTINCT FROM 'replayed'
+ORDER BY decided_at DESC NULLS FIRST, id DESC LIMIT $4`
+
+	parkedColumns = `id, record_key, reason, parked_at, coalesce(booking_id, ''), coalesce(generation, 0), decided_at, coalesce(actor, '')`
 
 	// sqlAccountAlerts returns the newest alert of the last day for each kind in $1 and subject.
 	sqlAccountAlerts = `-- account_alerts

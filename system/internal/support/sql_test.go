@@ -46,8 +46,10 @@ WHERE status = 'SENT' AND (type = 'MARKETING' OR dedupe_key LIKE 'ticket:%11');
 INSERT INTO bounced_copies SELECT notification_id, 'b' FROM provider_reports;
 INSERT INTO provider_deliveries (notification_id, provider_ids) SELECT id, '{b}' FROM notifications WHERE status = 'SENT' AND type <> 'MARKETING';
 INSERT INTO alerts (kind, dedupe_key, incident, details) SELECT 'mail-dead', dedupe_key, '1', '' FROM notifications WHERE type = 'SMS';
-INSERT INTO parked_events (topic, partition, "offset", body_digest, reason, decision, decided_at)
-SELECT 't', 0, i, '', '', CASE WHEN i % 100 > 0 THEN 'replayed' END, CASE WHEN i % 100 > 0 THEN now() END FROM generate_series(1, 5000) AS i;
+INSERT INTO parked_events (topic, partition, "offset", record_key, body, body_digest, reason, decision, decided_at)
+SELECT 't', 0, i, convert_to('b' || i, 'UTF8'),
+  convert_to(format('{"recipient":"guest%s@example.test","phone":"+49151%s"}', i, 10000000 + i), 'UTF8'),
+  '', '', CASE WHEN i % 100 > 0 THEN 'replayed' END, CASE WHEN i % 100 > 0 THEN now() END FROM generate_series(1, 5000) AS i;
 ANALYZE`)
 	require.NoError(tb, err)
 }
@@ -81,8 +83,12 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	}
 	e.Explain("arrived", sqlArrived, uuid.UUID{15: 11})
 	e.Explain("handled", sqlHandled, "ticket:11", "olga", "they called")
-	e.Explain("parked", sqlParked, 0, pageSize+1, "")
-	e.Explain("parked", sqlParked, 0, pageSize+1, "b1")
+	e.Explain("parked", sqlParked, 0, pageSize+1)
+	for _, typed := range []string{"b100", "Guest100@example.test", "0151 10000100"} {
+		found, err := collect[parkedRow](t.Context(), e, sqlParkedAbout, append(search.Parse(typed).ParkedArgs(), typed, pageSize+1)...)
+		require.NoError(t, err)
+		require.Len(t, found, 1, typed)
+	}
 	e.Explain("account_alerts", sqlAccountAlerts, []string{"sender-rejected", "sms-cap"}, pageSize)
 	e.Explain("lock", sqlLock, "ticket:7")
 	e.Explain("state", sqlState, "ticket:7")

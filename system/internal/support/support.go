@@ -158,9 +158,9 @@ func (p *page) route(r *http.Request) (screen, error) {
 		}
 		return p.overview(ctx)
 	case "GET message":
-		return p.message(ctx, form.Get("key"), doneNotices[form.Get("done")])
+		return p.message(ctx, form.Get("key"), form.Get("done"))
 	case "GET parked":
-		return p.parkedEvents(ctx, form.Get("after"), doneNotices[form.Get("done")])
+		return p.parkedEvents(ctx, form.Get("after"), eventNotices[form.Get("done")])
 	case "POST message":
 		return p.act(r, p.actOnMessage)
 	case "POST parked":
