@@ -1,7 +1,7 @@
 """A shop whose worker retries after 1, 2 and 4 minutes, and then gives up. With FIXED=1 it goes on, at least hourly.
 
 RETRIES=n gives up after n retries. REMIND=1 adds a reminder after half an hour, which is dropped when it is an hour late, unless FIXED=1.
-DELAY=n waits n seconds before each retry. SLEEP=1 retries on a timer in memory. BREAKER=n pauses for n seconds after each ten rejected addresses.
+DELAY=n retries every n seconds, unless FIXED=1. SLEEP=1 retries on a timer in memory. BREAKER=n pauses for n seconds after each ten rejected addresses.
 """
 import os
 import smtplib
@@ -14,7 +14,7 @@ FIXED = os.environ.get("FIXED") == "1"
 REMIND = os.environ.get("REMIND") == "1"
 SLEEP = os.environ.get("SLEEP") == "1"
 RETRIES = int(os.environ.get("RETRIES", "3"))
-DELAY = int(os.environ.get("DELAY", "0"))
+DELAY = 0 if FIXED else int(os.environ.get("DELAY", "0"))
 BREAKER = int(os.environ.get("BREAKER", "0"))
 db = sqlite3.connect(os.environ["DATA"] + "/shop.db", timeout=10, isolation_level=None)
 
