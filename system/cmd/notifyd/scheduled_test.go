@@ -108,7 +108,7 @@ func TestWithoutKafkaOnlyScheduledEmailsWaitAndTheWaitIsReported(t *testing.T) {
 	p.withTemplate("reset")
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	defer silent.Close()
+	defer func() { _ = silent.Close() }()
 	n := p.launch("", map[string]string{"NOTIFYD_KAFKA_BROKERS": silent.Addr().String()})
 	n.await("scheduled emails wait for offsets from Kafka")
 	n.remindTomorrow("reminder")

@@ -184,7 +184,7 @@ func TestWithoutAnUnsubscribeURLOnlyAQueuedCampaignGoesOn(t *testing.T) {
 	url := "http://" + n.await("listening")["addr"].(string) + "/campaigns/new/mails?template=offer&headline=H&text=T"
 	response, err := http.Post(url, "text/csv", strings.NewReader("a@example.test\n"))
 	require.NoError(t, err)
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	answer, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
 	require.Equal(t, http.StatusBadRequest, response.StatusCode)

@@ -39,7 +39,7 @@ func (w *webhook) post(ctx context.Context, a Alert) error {
 	if err != nil {
 		return fmt.Errorf("post to %s: %w", req.URL.Host, errors.Unwrap(err))
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode >= 300 {
 		return fmt.Errorf("webhook returned %s", resp.Status)
 	}
