@@ -98,14 +98,19 @@ func (q Query) And(match func(*Message) bool) Query {
 	return q
 }
 
-// AsShown makes q a search of the page. Its bare terms find all that the page shows of an email, and a term
-// without a value is an error, where Mailpit would ignore it and so match everything.
-func (q Query) AsShown() (Query, error) {
+// CheckComplete returns an error for a term without a value. Mailpit ignores such a term, and so may match everything.
+func (q Query) CheckComplete() error {
 	if q.incomplete != "" {
-		return Query{}, fmt.Errorf("the term %q has nothing to search for", q.incomplete)
+		return fmt.Errorf("the term %q has nothing to search for", q.incomplete)
 	}
+	return nil
+}
+
+// AsShown makes q a search of the page. Its bare terms find all that the page shows of an email, and each term
+// needs a value.
+func (q Query) AsShown() (Query, error) {
 	q.asShown = true
-	return q, nil
+	return q, q.CheckComplete()
 }
 
 const maxTerms = 100

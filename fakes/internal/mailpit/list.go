@@ -103,6 +103,9 @@ func fromPage(r *http.Request) bool { return r.URL.Query().Get("as") == "page" }
 func (a *API) find(r *http.Request, search string) ([]*mailbox.Message, error) {
 	params := r.URL.Query()
 	q, err := mailbox.ParseQuery(search, params.Get("tz"))
+	if err == nil && r.Method == http.MethodDelete {
+		err = q.CheckComplete()
+	}
 	if err == nil && fromPage(r) {
 		q, err = q.AsShown()
 	}

@@ -232,6 +232,7 @@ func TestWhatIsLeftOutOrWrongSaysSo(t *testing.T) {
 	for request, status := range map[string]int{
 		"POST /api/v1/message/x/release": 501, "GET /api/v1/message/x/link-check": 501, "GET /api/v1/message/x/html-check": 501,
 		"GET /api/v1/message/x/sa-check": 501, "GET /api/v1/message/x/part/1/thumb": 501, "POST /api/v1/messages/x/release": 501,
+		"DELETE /api/v1/search?query=to:": 400, "DELETE /api/v1/search?query=after:+is:unread": 400, "GET /api/v1/search?query=to:": 200,
 		"DELETE /api/v1/search?query=before:yesterday": 400, "GET /api/v1/search?query=after:2020-01-01&tz=Mars": 400,
 		"GET /api/v1/search?query=" + strings.Repeat("a+", 101): 400, "GET /api/events": 400, "GET /api/v2/search?kind=cc&query=a": 400,
 	} {
