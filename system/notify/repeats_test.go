@@ -52,7 +52,7 @@ func TestARepeatOfAParkedOrDiscardedEventChangesNothing(t *testing.T) {
 	}
 	s.consume(t, recordsOf(t, confirmation, cancellation)...)
 	s.discardParked(t)
-	_, err := s.pool.Exec(t.Context(), `UPDATE parked_events SET body = ''`) // as an erasure does
+	_, err := s.pool.Exec(t.Context(), `UPDATE parked_events SET record_key = '', body = ''`) // as an erasure does
 	require.NoError(t, err)
 	s.consume(t, recordsOf(t, confirmation, cancellation)...)
 	s.consume(t, first...) // a topic that is made anew uses its offsets again
@@ -77,6 +77,20 @@ func TestAnOutageEndsWithOneEmailOrOneParkedEvent(t *testing.T) {
 	require.Equal(t, []string{"ticket:good PENDING"}, s.texts(t, emailStates))
 	require.Len(t, s.texts(t, `SELECT reason FROM parked_events`), 1)
 	require.Len(t, s.texts(t, `SELECT kind FROM alerts`), 1)
+}
+
+func TestTheSameBodyUnderAnotherKeyIsNoRepeat(t *testing.T) {
+	t.Parallel()
+	s := newBridged(t)
+	bad := bookingEvent(contract.BookingConfirmed, "bad", 1)
+	bad.Version = 99
+	records := recordsOf(t, bad, bad, bad)
+	records[1].Key = []byte("second")
+	records[2].Key = []byte("third")
+	s.consume(t, records[:2]...)
+	s.consume(t, records[2])
+	require.Len(t, s.texts(t, `SELECT reason FROM parked_events`), 3)
+	require.Len(t, s.texts(t, `SELECT kind FROM alerts`), 3)
 }
 
 func TestAParkedRecordThatIsReadAgainAfterACrashGetsItsAlert(t *testing.T) {

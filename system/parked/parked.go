@@ -84,8 +84,10 @@ LIMIT $3`
 	areRepeatsSQL = `-- parked_repeats
 SELECT coalesce((
   SELECT NOT bool_or(p.decided_at IS NULL AND (p.topic, p.partition, p."offset") = (r.topic, r.partition, r."offset"))
-  FROM parked_events p WHERE p.body_digest = r.digest), false)
-FROM unnest($1::text[], $2::integer[], $3::bigint[], $4::text[]) WITH ORDINALITY AS r(topic, partition, "offset", digest, position)
+  FROM parked_events p
+  WHERE p.body_digest = r.digest AND (coalesce(p.record_key, '') = coalesce(r.key, '') OR p.body = '')), false)
+FROM unnest($1::text[], $2::integer[], $3::bigint[], $4::text[], $5::bytea[])
+  WITH ORDINALITY AS r(topic, partition, "offset", digest, key, position)
 ORDER BY r.position`
 
 	decideSQL = `
@@ -105,19 +107,22 @@ func Park(ctx context.Context, db *pgxpool.Pool, events ...Event) error {
 	return nil
 }
 
-// AreRepeats reports for each record whether an event with its body was parked before, also one that is decided or erased.
+// AreRepeats reports for each record whether an event with its key and body was parked before, also one that is decided.
+// Of an erased one, only the digest of the body is left to compare.
 // An undecided event is no repeat of itself: it is read again after a crash, which may have left its handling unfinished.
 func AreRepeats(ctx context.Context, db *pgxpool.Pool, records []*kgo.Record) ([]bool, error) {
 	var topics, digests []string
 	var partitions []int32
 	var offsets []int64
+	var keys [][]byte
 	for _, r := range records {
+		keys = append(keys, r.Key)
 		topics = append(topics, r.Topic)
 		partitions = append(partitions, r.Partition)
 		offsets = append(offsets, r.Offset)
 		digests = append(digests, Digest(r.Value))
 	}
-	rows, _ := db.Query(ctx, areRepeatsSQL, topics, partitions, offsets, digests) // CollectRows returns its error
+	rows, _ := db.Query(ctx, areRepeatsSQL, topics, partitions, offsets, digests, keys) // CollectRows returns its error
 	repeats, err := pgx.CollectRows(rows, pgx.RowTo[bool])
 	if err != nil {
 		return nil, fmt.Errorf("find repeats of parked events: %w", err)

@@ -18,7 +18,7 @@ import (
 )
 
 // Repeats drops the repeats of booking events that were parked. A parked event has no outcome, so bookingd publishes the
-// same bytes again. They must not be parked twice, hold emails again, or overrule an operator's decision.
+// same key and body again. They must not be parked twice, hold emails again, or overrule an operator's decision.
 type Repeats struct {
 	Pool    *pgxpool.Pool
 	Timeout time.Duration // of one statement
@@ -60,14 +60,16 @@ func (p Repeats) find(ctx context.Context, records []*kgo.Record) (map[*kgo.Reco
 		return nil, err
 	}
 	repeats := map[*kgo.Record]bool{}
-	keptBodies := map[string]bool{}
+	type content struct{ key, body string }
+	kept := map[content]bool{}
 	for i, r := range records {
-		isRepeat := repeatsParked[i] || keptBodies[string(r.Value)]
+		c := content{string(r.Key), string(r.Value)}
+		isRepeat := repeatsParked[i] || kept[c]
 		if isRepeat && bookingEventID(r) != "" {
 			repeats[r] = true
 			continue
 		}
-		keptBodies[string(r.Value)] = true
+		kept[c] = true
 	}
 	return repeats, nil
 }
