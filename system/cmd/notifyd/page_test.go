@@ -31,7 +31,9 @@ func (n *process) replayOnPage(t *testing.T, screen string) {
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
-	require.Contains(t, string(body), "Replayed.")
+	require.Equal(t, http.StatusOK, resp.StatusCode, string(body))
+	// The notice of a replay shows only until its outcome is known, so the redirect is what confirms it.
+	require.Equal(t, "replay", resp.Request.URL.Query().Get("done"), string(body))
 }
 
 func TestPageReplaysAParkedEventAndItsDeadEmail(t *testing.T) {
