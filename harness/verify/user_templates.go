@@ -53,7 +53,7 @@ func checkNoForeignValue(m *Mail, o *evidence.Op, a *evidence.Attempt, owners ma
 		}
 		shown += "\n" + text
 	}
-	// A template may show a part of a value. A campaign's link to unsubscribe is in a header too.
+	// A template may show a part of a value. A campaign's unsubscribe link is in a header too.
 	own := valuesOf(o) + "\n" + strings.ToLower(o.Email.Headers["List-Unsubscribe"])
 	for _, word := range evidence.Words(shown) {
 		if owner := owners[word]; owner != "" && !strings.Contains(own, word) {
