@@ -69,7 +69,18 @@ func TestDocsListEveryScenario(t *testing.T) {
 	docgen.Block(t, "../docs/reference/scenarios.md", "crashes", crashes+"\nAll of them set "+docgen.Code(crashSettings...)+".\n")
 }
 
-// runBy names the make target that runs a scenario, and says so if that target runs only one variant.
+// seedsThatRun counts with how many of three seeds in a row "make chaos" runs a variant.
+func seedsThatRun(scenario, variant string) (seeds int) {
+	for seed := range uint64(3) {
+		names := ShortOf(seed)
+		if slices.Contains(names, scenario) || slices.Contains(names, scenario+"/"+variant) {
+			seeds++
+		}
+	}
+	return seeds
+}
+
+// runBy names the make target that runs a scenario, and says so if that target leaves variants out.
 func runBy(s Scenario) string {
 	if s.OnDemand {
 		return docgen.Code("make chaos SCENARIO=" + s.Name)
@@ -77,21 +88,33 @@ func runBy(s Scenario) string {
 	if !slices.Contains(Short(), s.Name) {
 		return "`make chaos-all`"
 	}
-	var chosen []string
-	for seed := range uint64(len(s.Variants)) {
-		for _, name := range ShortOf(seed) {
-			if variant, ok := strings.CutPrefix(name, s.Name+"/"); ok {
-				chosen = append(chosen, variant)
-			}
+	var always []string
+	for _, v := range s.Variants {
+		if seedsThatRun(s.Name, v.Name()) == 3 {
+			always = append(always, v.Name())
 		}
 	}
-	switch len(slices.Compact(chosen)) {
-	case 0:
+	switch len(always) {
+	case len(s.Variants):
 		return "`make chaos`"
-	case 1:
-		return "`make chaos` (only " + docgen.Code(chosen[0]) + ") and `make chaos-all`"
-	default:
+	case 0:
 		return "`make chaos` (one variant, which the seed chooses) and `make chaos-all`"
+	default:
+		return "`make chaos` (only " + docgen.Code(always...) + ") and `make chaos-all`"
+	}
+}
+
+// inChaos says whether "make chaos" runs the variant that catches a mutant, with the same settings.
+func inChaos(m mutants.Mutant) string {
+	scenario, variant, _ := strings.Cut(m.Scenario, "/")
+	seeds := seedsThatRun(scenario, variant)
+	switch {
+	case seeds == 0 || len(m.Env) > 0:
+		return "not run"
+	case seeds < 3:
+		return "caught with one seed in three"
+	default:
+		return "caught"
 	}
 }
 
@@ -168,10 +191,10 @@ func TestDocsListEveryMutant(t *testing.T) {
 	t.Parallel()
 	all, err := mutants.All()
 	require.NoError(t, err)
-	table := docgen.Header("mutant", "defect", "scenario", "check", "settings")
+	table := docgen.Header("mutant", "defect", "scenario", "check", "settings", "in `make chaos`")
 	for _, m := range all {
 		patch := fmt.Sprintf("[`%s`](../../harness/mutants/%[1]s.patch)", m.Name)
-		table += docgen.Row(patch, m.Title, docgen.Code(m.Scenario), docgen.Code(m.Invariant), docgen.Code(assignments(m.Env)...))
+		table += docgen.Row(patch, m.Title, docgen.Code(m.Scenario), docgen.Code(m.Invariant), docgen.Code(assignments(m.Env)...), inChaos(m))
 	}
 	docgen.Block(t, "../docs/harness/mutants.md", "mutants", table)
 }

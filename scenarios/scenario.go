@@ -376,21 +376,25 @@ func All(d Draw) []Scenario {
 	}, providerLimits(), onMonolith(), kept()), crashes(d)...)
 }
 
-// Short names the scenarios of "make chaos": the combined test, T6.1 to T6.8 except T6.6 (marketing-flood), and those that
-// find defects which no other scenario finds. The search that follows them has the faults of the others.
-func Short() []string {
+// ShortOf names the scenarios and variants of "make chaos": the combined test, T6.1 to T6.8 except T6.6 (marketing-flood), and
+// those that find defects which no other scenario finds. The search that follows them has the faults of the others. It
+// also kills workers under at-most-once, and loses replies under both policies without a key.
+func ShortOf(seed uint64) []string {
+	failover := []string{"idempotent", "at-most-once", "at-least-once"}[seed%3]
 	return []string{
-		wholeFloodName, "duplicate-events", "kill-mid-send", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "lost-reply", "dlq-replay",
-		"mail-server-down", "cancel-races", "provider-limits-short", "provider-failover",
+		wholeFloodName + "/" + defaultPolicies().Name(), "duplicate-events", "kill-mid-send/at-least-once", "smtp-rejects-all",
+		"permanent-errors", "queue-leader-lost", "lost-reply/idempotent", "lost-reply/idempotent-http", "dlq-replay",
+		"mail-server-down", "cancel-races", "provider-limits-short", "provider-failover/" + failover,
 	}
 }
 
-// ShortOf is [Short] with whole-flood under the default policies, and the one variant of provider-failover that the seed chooses.
-func ShortOf(seed uint64) []string {
-	names := Short()
-	names[slices.Index(names, wholeFloodName)] += "/" + defaultPolicies().Name()
-	names[slices.Index(names, "provider-failover")] += "/" + []string{"idempotent", "at-most-once", "at-least-once"}[seed%3]
-	return names
+// Short names the scenarios of which "make chaos" runs a variant.
+func Short() []string {
+	names := ShortOf(0)
+	for i, name := range names {
+		names[i], _, _ = strings.Cut(name, "/")
+	}
+	return slices.Compact(names)
 }
 
 // Select returns what names asks for, in the order of All: scenarios, variants

@@ -43,3 +43,18 @@ func TestLeaseLeavesTimeForTheOutcome(t *testing.T) {
 		require.Greater(t, s.System.Lease-s.System.SendDeadline, slowestWrite, s.Name)
 	}
 }
+
+func TestMakeChaosRunsEachSpecifiedScenarioAndNoVariantThatTheGroupsRepeat(t *testing.T) {
+	t.Parallel()
+	chosen, err := Select(All(Draw{}), ShortOf(1))
+	require.NoError(t, err)
+	variants := map[string][]string{}
+	for _, s := range chosen {
+		variants[s.Name] = policies(s)
+	}
+	for _, name := range []string{"duplicate-events", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "dlq-replay"} {
+		require.NotEmpty(t, variants[name], name)
+	}
+	require.Equal(t, []string{"at-least-once"}, variants["kill-mid-send"])
+	require.Equal(t, []string{"idempotent", "idempotent-http"}, variants["lost-reply"])
+}
