@@ -65,7 +65,10 @@ var ownFrame = regexp.MustCompile(`\n\t(?:\S*/)?(system/\S+\.go:\d+)`)
 // describePanic returns the message of a log's entry and, if it has a stack, the line that panicked.
 func describePanic(entry string) string {
 	message, stack, _ := strings.Cut(strings.TrimSpace(panicField(entry)), "\n")
-	message = strings.TrimPrefix(message, "panic: ")
+	// An error that wraps the panic puts words before it, which differ from entry to entry.
+	if _, value, found := strings.Cut(message, "panic: "); found {
+		message = value
+	}
 	if i := strings.LastIndex(stack, "\npanic("); i >= 0 {
 		stack = stack[i:] // the frames above it have recovered the panic
 	}

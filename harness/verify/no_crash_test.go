@@ -24,7 +24,10 @@ func TestAPanicIsReportedOnceWithItsMessageAndLine(t *testing.T) {
 	var r report
 	findPanics(evidence.Log{
 		Process: "notifyd-1", PanicEntries: 110,
-		Panics: []string{logged("error"), logged("detail"), "fatal error: concurrent map writes\n\ngoroutine 7 [running]:\n" + cause},
+		Panics: []string{
+			logged("error"), logged("detail"), "attempt 2 of 6: panic: no seat\ngoroutine 3 [running]:\n" + recovery + cause,
+			"fatal error: concurrent map writes\n\ngoroutine 7 [running]:\n" + cause,
+		},
 	}, &r)
 	const rest = ", at system/notify/worker/render.go:42; 110 entries of its log mention a panic"
 	require.Len(t, r.out.Findings, 2)
