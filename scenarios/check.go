@@ -21,11 +21,11 @@ type check struct {
 
 func scenarioChecks() []check {
 	return append(providerLimitChecks(), []check{
-		{"exact-attempts", "The mail server sees each email exactly as often as configured before the system gives it up (AC4).", countingAttempts(checkExactAttempts)},
+		{"exact-attempts", "The mail server sees each email exactly as often as configured before the system gives it up (AC4).", checkExactAttempts},
 		{noHotLoop, fmt.Sprintf("While the mail server rejects everything, notifyd uses less than %d %% of a core. Each message is delivered once per attempt (AC8).", maxCPU), checkHotLoop},
 		{idleWhileRefused, fmt.Sprintf("While the mail server refuses connections, notifyd uses less than %d %% of a core (AC8).", maxCPU), checkIdleWhileRefused},
-		{deadAtOnce, "An email with a permanent error is tried exactly once, then it is DEAD with its dead letter and an alert. It never waits in a retry queue (AC5).", countingAttempts(checkPermanentErrors)},
-		{stillTried, "An email with a temporary error is tried again after its delay. It is delivered if the mail server accepts it. Otherwise it is DEAD after exactly the configured attempts (AC4).", countingAttempts(checkTemporaryErrors)},
+		{deadAtOnce, "An email with a permanent error is tried exactly once, then it is DEAD with its dead letter and an alert. It never waits in a retry queue (AC5).", checkPermanentErrors},
+		{stillTried, "An email with a temporary error is tried again after its delay. It is delivered if the mail server accepts it. Otherwise it is DEAD after exactly the configured attempts (AC4).", checkTemporaryErrors},
 		{smsTakePart, fmt.Sprintf("At least %d tickets also go by SMS. Where notifyd is killed, %d of them are with the provider at that moment.", leastSMS, leastKilledSMS), checkSMSTakePart},
 		{"flood-is-accepted", fmt.Sprintf("More than %d marketing emails are submitted as one campaign, and every one is accepted.", floodMails), checkFloodAccepted},
 		{"ticket-latency", fmt.Sprintf("While %d marketing emails are submitted and sent, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation to SENT.", floodMails, ac6), checkTicketLatency},
@@ -65,19 +65,11 @@ func scenarioChecks() []check {
 		{"recovers-without-restart", "After each fault the system delivers again, and nobody has restarted its processes.", checkRecovery},
 		{"readiness-follows-outage", "A process names a failing check in /readyz while it cannot do its work, and none when it can.", checkReadiness},
 		{"outlives-leader", "The tickets' queue works without the node that led it: emails that are confirmed during the outage are delivered during the outage.", checkOutlivesLeader},
-		{"shutdown-finishes-attempts", "An email that is being sent when its process is asked to stop is finished, and not tried again.", countingAttempts(checkShutdown)},
+		{"shutdown-finishes-attempts", "An email that is being sent when its process is asked to stop is finished, and not tried again.", checkShutdown},
 		{"outage-backlog", fmt.Sprintf("When the broker is available again, at least %d tickets and as many marketing emails wait, and the mail API returns 429 to tickets.", minBacklog), checkPiledUp},
 		{"urgent-first", "When the last ticket of the backlog is delivered, more than half of the marketing that waited with it still waits (OB-11, CASE-2).", checkUrgentFirst},
 		{"expired-not-sent", "Marketing that expired before the broker was available again ends EXPIRED and is not sent (CASE-2).", checkExpiredNotSent},
 	}...)
-}
-
-// countingAttempts is a check that a timeout can break: see [verify.Evidence.AfterTimeouts].
-func countingAttempts(run func(c *checking)) func(c *checking) {
-	return func(c *checking) {
-		run(c)
-		c.AfterTimeouts(c.out.Findings)
-	}
 }
 
 // checkers returns the scenarios' checks as package verify calls them. runner holds
@@ -117,35 +109,9 @@ type checking struct {
 
 func (c *checking) looked(n int) { c.out.Looked += n }
 
-func (c *checking) find(v verify.Verdict, key, text string) {
-	c.out.Findings = append(c.out.Findings, verify.Finding{Invariant: c.name, Verdict: v, Key: key, Text: text})
-}
-
-// failUnlessBehind is the verdict for a wrong final state. behind says that more work could make it
-// right, which proves nothing about a system that was still busy.
-func (c *checking) failUnlessBehind(behind bool) verify.Verdict {
-	if behind && c.LeftBroken() {
-		return verify.Invalid
-	}
-	if behind && c.Final != nil && c.Final.Busy {
-		return verify.Undecided
-	}
-	return verify.Fail
-}
-
 // unfinished reports the state of an email that has no row yet, or waits for a worker.
 func unfinished(state string) bool {
 	return state == "" || state == "pending" || state == "sending" || state == "failed"
-}
-
-// missed reports a time limit that ran from from and was still missed at to: see
-// [verify.MissedLimit].
-func (c *checking) missed(from, to int64, text string) { c.missedFor("", from, to, text) }
-
-// missedFor is missed for one email.
-func (c *checking) missedFor(key string, from, to int64, text string) {
-	v, why := verify.MissedLimit(c.History, from, to)
-	c.out.Findings = append(c.out.Findings, verify.Finding{Invariant: c.name, Verdict: v, Key: key, Text: text + why, Limit: true})
 }
 
 func (c *checking) measure(name string, value float64, unit, note string) {

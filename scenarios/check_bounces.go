@@ -7,7 +7,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
 )
 
 const (
@@ -31,7 +30,7 @@ func checkBounces(c *checking) {
 		i := slices.IndexFunc(attempts, func(a *evidence.Attempt) bool { return a.Stored && faults.Returned(a.Fault) })
 		switch {
 		case i < 0 && reported == bounced:
-			c.find(verify.Fail, key, "the booking service reports that it bounced, and it did not")
+			c.breach(key, "the booking service reports that it bounced, and it did not")
 		case i >= 0 && reported != bounced && (!c.Mails[key].SMS() || len(attempts) == 1 && c.named(key)):
 			c.missed(attempts[i].To, c.End, fmt.Sprintf("%s bounced, and at the end the booking service reports %q", key, reported))
 		}

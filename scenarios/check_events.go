@@ -15,7 +15,7 @@ func checkEventsAreAlerted(c *checking) {
 	for _, f := range c.Faults {
 		if kind := map[string]string{"malformed-events": "event-parked", "old-events": "mail-expired"}[f.Name]; kind != "" {
 			if c.looked(f.Count); alerts[kind] < f.Count {
-				c.find(c.failUnlessBehind(true), "", fmt.Sprintf("%s: %d events, and %d alerts of kind %s", f.Name, f.Count, alerts[kind], kind))
+				c.behind("", fmt.Sprintf("%s: %d events, and %d alerts of kind %s", f.Name, f.Count, alerts[kind], kind))
 			}
 		}
 	}

@@ -67,7 +67,7 @@ func checkFloodAccepted(c *checking) {
 	// A call that is repeated finds what the one before it had brought.
 	switch n, submitted := asked.Campaign.New+asked.Campaign.Known, max(len(asked.Campaign.Keys), floodMails); {
 	case n != submitted:
-		c.find(verify.Fail, "", fmt.Sprintf("%d emails were submitted, and the system says that it accepted %d", submitted, n))
+		c.breach("", fmt.Sprintf("%d emails were submitted, and the system says that it accepted %d", submitted, n))
 	case took > floodTooLate:
 		c.missed(first, asked.Return, fmt.Sprintf("the hand-over took %s, at most %s are allowed", loadgen.Text(took), floodTooLate))
 	}
@@ -103,7 +103,7 @@ func checkTicketLatency(c *checking) {
 		case m.of.sent.N() < m.least:
 			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least))
 		case p95 == loadgen.Never:
-			c.find(verify.Fail, "", text)
+			c.slowed(c.Lifetime(""), "", text)
 		case p95 >= ac6:
 			c.missed(m.of.lateFrom, m.of.lateTo, text)
 		}
@@ -218,7 +218,7 @@ func checkPace(c *checking, from, to int64, sent int) {
 	c.looked(sent)
 	switch {
 	case float64(sent) > most:
-		c.find(verify.Fail, "", fmt.Sprintf("%.0f marketing emails a second were sent, the rate limit is %d", pace, marketingRate))
+		c.breach("", fmt.Sprintf("%.0f marketing emails a second were sent, the rate limit is %d", pace, marketingRate))
 	case pace < paceUnder*marketingRate:
 		c.missed(from, to, fmt.Sprintf("%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured alongside a lane that hardly sent", pace, marketingRate))
 	}

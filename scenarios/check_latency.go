@@ -54,7 +54,7 @@ func checkAllTicketsFast(c *checking) {
 	text := fmt.Sprintf("the p95 of the %d timed tickets is %s%s; %d of them missed the limit of %s", all.N(), loadgen.Text(p95), c.withKills(), late, limit)
 	switch {
 	case p95 == loadgen.Never:
-		c.find(c.failUnlessBehind(true), "", text)
+		c.behind("", text)
 	case p95 >= limit:
 		c.missed(lateFrom, lateTo, text)
 	}

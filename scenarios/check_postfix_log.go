@@ -26,9 +26,9 @@ func checkExactlyOnce(c *checking) {
 		case 1:
 			figures.ExactlyOnce++
 		case 0:
-			c.find(c.failUnlessBehind(unfinished(m.State()) || m.State() == "unknown"), key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
+			c.behindOrSlowed(unfinished(m.State()) || m.State() == "unknown", key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
 		default:
-			c.find(verify.Fail, key, fmt.Sprintf("it arrived %d times", copies))
+			c.slowed(c.Resent(key), key, fmt.Sprintf("it arrived %d times", copies))
 		}
 	}
 }
@@ -47,7 +47,7 @@ func checkNothingStaysUnknown(c *checking) {
 		figures.SentAgain += btoi(slices.ContainsFunc(m.Transitions, isProvenAbsent))
 		if m.State() == "unknown" {
 			figures.Unknown++
-			c.find(c.failUnlessBehind(true), key, fmt.Sprintf("it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), readerOutputFile))
+			c.behind(key, fmt.Sprintf("it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), readerOutputFile))
 		}
 	}
 	c.measure("UNKNOWN emails found in the log", float64(figures.Found), "", "")

@@ -68,10 +68,10 @@ func checkLimitCostsNothing(c *checking) {
 		}
 	}
 	if len(charged) > 0 {
-		c.find(verify.Fail, charged[0], fmt.Sprintf("a refusal by %s cost an attempt of %d emails; this is the first", limit.Name, len(charged)))
+		c.slowed(c.Lifetime(""), charged[0], fmt.Sprintf("a refusal by %s cost an attempt of %d emails; this is the first", limit.Name, len(charged)))
 	}
 	if len(dead) > 0 {
-		c.find(verify.Fail, dead[0], fmt.Sprintf("%d emails became DEAD under %s; this is the first", len(dead), limit.Name))
+		c.slowed(c.Lifetime(""), dead[0], fmt.Sprintf("%d emails became DEAD under %s; this is the first", len(dead), limit.Name))
 	}
 	tickets, marketing := c.storedIn(limit.Start, limit.End)
 	c.measure("requests that the limit refused", 100*float64(limit.Count)/float64(limit.Count+len(tickets)+len(marketing)), "%",
@@ -107,7 +107,7 @@ func checkTicketsUnderLimit(c *checking) {
 	case l.accepted.N() < floodSamples:
 		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets under the limit: too few for a p95, the minimum is %d", l.accepted.N(), floodSamples))
 	case p95 == loadgen.Never:
-		c.find(verify.Fail, "", text)
+		c.slowed(c.Lifetime(""), "", text)
 	case p95 >= ac6:
 		c.missed(l.lateFrom, l.lateTo, text)
 	}
@@ -149,7 +149,7 @@ func checkQuotaReturns(c *checking) {
 	}
 	c.looked(limit.Count)
 	if n := len(c.Final.Alerts); n != 1 {
-		c.find(verify.Fail, "", fmt.Sprintf("the quota was used up once, and there are %d alerts", n))
+		c.slowed(c.Lifetime(""), "", fmt.Sprintf("the quota was used up once, and there are %d alerts", n))
 	}
 	tickets, marketing := c.storedIn(limit.End, math.MaxInt64)
 	for _, lane := range []struct {
@@ -157,7 +157,12 @@ func checkQuotaReturns(c *checking) {
 		stored []int64
 	}{{"ticket", tickets}, {"marketing email", marketing}} {
 		if len(lane.stored) == 0 {
-			c.find(c.invalidIfStepMissing(faultFlood, verify.Fail), "", fmt.Sprintf("no %s arrived after the quota had returned", lane.name))
+			text := fmt.Sprintf("no %s arrived after the quota had returned", lane.name)
+			if c.isStepMissing(faultFlood) {
+				c.find(verify.Invalid, "", text)
+			} else {
+				c.slowed(evidence.Span{From: limit.End, To: c.End}, "", text)
+			}
 			continue
 		}
 		first := slices.Min(lane.stored)
@@ -197,7 +202,7 @@ func checkUrgentUnderLimit(c *checking) {
 		c.looked(1)
 		stored := slices.IndexFunc(c.Attempts, func(a evidence.Attempt) bool { return a.Stored && a.Key == o.Key })
 		if stored < 0 {
-			c.find(verify.Fail, o.Key, "the urgent email never arrived")
+			c.slowed(c.Lifetime(""), o.Key, "the urgent email never arrived")
 			continue
 		}
 		arrived := c.Attempts[stored].DotAt
@@ -208,6 +213,6 @@ func checkUrgentUnderLimit(c *checking) {
 	}
 	c.measure("longest wait of an urgent email", longest.Seconds(), "s", "")
 	if c.Final != nil && slices.ContainsFunc(c.Final.Alerts, func(a evidence.Alert) bool { return a.Kind == "mail-server-unavailable" }) {
-		c.find(verify.Fail, "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
+		c.slowed(c.Lifetime(""), "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"mailproof/harness/verify"
 )
 
 const (
@@ -37,7 +35,7 @@ func checkRateIsLimited(c *checking) {
 			ahead = 1 + max(0, ahead-slowMarketing*seconds(times[i]-times[i-1]))
 		}
 		if ahead > most {
-			c.find(verify.Fail, "", fmt.Sprintf("%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, slowMarketing))
+			c.breach("", fmt.Sprintf("%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, slowMarketing))
 		}
 	}
 }

@@ -20,7 +20,7 @@ func checkReportsRecorded(c *checking) {
 		records := func(ch evidence.Change) bool { return ch.Database+"/"+ch.New["notification_id"] == m.Transitions[0].ID }
 		isReported := slices.ContainsFunc(c.Faults, named) || slices.ContainsFunc(m.Attempts, returned)
 		if c.looked(1); isReported && len(m.Rows) > 0 && len(m.Transitions) > 0 && !slices.ContainsFunc(c.Changes, records) {
-			c.find(c.failUnlessBehind(true), key, "its report got a final response, so the provider does not repeat it, but it was not recorded")
+			c.behind(key, "its report got a final response, so the provider does not repeat it, but it was not recorded")
 		}
 	}
 }

@@ -10,24 +10,21 @@ import (
 // A check that expects what a step of its scenario brings about must not blame the system if that step did not
 // finish. Package verify has the same rule for the checks of all scenarios.
 
-// invalidIfStepMissing is v, the verdict for a shortfall, unless the step of this name has no witness or did not finish.
-func (c *checking) invalidIfStepMissing(name string, v verify.Verdict) verify.Verdict {
-	isMissing := func(f evidence.Fault) bool {
+// isStepMissing reports that the step of this name has no witness or did not finish.
+func (c *checking) isStepMissing(name string) bool {
+	return slices.ContainsFunc(c.Faults, func(f evidence.Fault) bool {
 		hasFinished := f.Outcome == evidence.Installed && f.Witness != "" && !f.Unfinished
 		return f.Name == name && !hasFinished
-	}
-	if slices.ContainsFunc(c.Faults, isMissing) {
-		return verify.Invalid
-	}
-	return v
+	})
 }
 
-// wrongCount is the verdict for a count that differs from what a step should have led to.
-func (c *checking) wrongCount(step string, got, want int) verify.Verdict {
-	if got > want {
-		return verify.Fail
+// wrongCount reports a count that differs from what a step should have led to.
+func (c *checking) wrongCount(step string, got, want int, text string) {
+	if got < want && c.isStepMissing(step) {
+		c.find(verify.Invalid, "", text)
+		return
 	}
-	return c.invalidIfStepMissing(step, c.failUnlessBehind(true))
+	c.behindOrSlowed(got < want, "", text)
 }
 
 // missedAfter is [checking.missed] for a delivery that must follow a fault. That needs customers after the fault,

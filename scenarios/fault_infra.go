@@ -103,7 +103,7 @@ func checkRecovery(c *checking) {
 			c.missedAfter(f, f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
 				f.Name, f.Target, sinceStart(c.History, f.End), time.Duration(until-f.End).Seconds()))
 		} else if n := undeliveredSince(c.Evidence, f.End); n > 0 { // what was delivered was already on its way
-			c.find(verify.Fail, "", fmt.Sprintf("%s on %s ended at %s, and none of the %d emails that were confirmed after it was delivered",
+			c.slowed(evidence.Span{From: f.End, To: c.End}, "", fmt.Sprintf("%s on %s ended at %s, and none of the %d emails that were confirmed after it was delivered",
 				f.Name, f.Target, sinceStart(c.History, f.End), n))
 		}
 	}
@@ -115,10 +115,10 @@ func checkRecovery(c *checking) {
 		switch {
 		case p.Event == "started" && !affectsProcess(c.Faults, p.Name):
 			if starts[p.Name]++; starts[p.Name] > 1 {
-				c.find(verify.Fail, "", fmt.Sprintf("%s was started again at %s", p.Name, sinceStart(c.History, p.At)))
+				c.breach("", fmt.Sprintf("%s was started again at %s", p.Name, sinceStart(c.History, p.At)))
 			}
 		case p.Event == "exited" && !affectsProcess(c.Faults, p.Name):
-			c.find(verify.Fail, "", fmt.Sprintf("%s ended by itself at %s: %s", p.Name, sinceStart(c.History, p.At), p.Detail))
+			c.breach("", fmt.Sprintf("%s ended by itself at %s: %s", p.Name, sinceStart(c.History, p.At), p.Detail))
 		}
 	}
 }

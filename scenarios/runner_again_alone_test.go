@@ -33,8 +33,12 @@ func TestVariantsAreAdmittedByTheirCost(t *testing.T) {
 func finding(verdicts ...verify.Verdict) Scenario {
 	s, runs := named("finding", 20), 0
 	s.Faults = func(env *Env) []faults.Fault {
-		if runs++; verdicts[runs-1] != verify.Pass {
-			env.Find(verdicts[runs-1], "on-time", "", "planted")
+		runs++
+		switch verdicts[runs-1] {
+		case verify.Fail:
+			env.findings.breach("on-time", "", "planted")
+		case verify.Invalid, verify.Undecided, verify.HarnessError:
+			env.findings.find(verdicts[runs-1], "on-time", "", "planted")
 		}
 		return nil
 	}

@@ -105,7 +105,7 @@ func TestAReportedStatusIsComparedWithTheCurrentRow(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var found runnerFindings
 			s := &crashCase{customers: []Booking{{}}, run: &crashRun{env: &Env{}, target: &changingRow{state: "sending", next: next}}}
-			s.run.env.Find = found.find
+			s.run.env.findings = &found
 			require.NoError(t, s.checkReported(t.Context()))
 			require.Len(t, found.Findings, failures)
 		})

@@ -9,7 +9,6 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/targets"
-	"mailproof/harness/verify"
 )
 
 // EnvSpec is what a variant asks of a [Launcher].
@@ -49,9 +48,8 @@ type Env struct {
 	Stored func() int
 	// States tells when an email enters a state.
 	States *states
-	// Find adds what a fault found that no history shows, by verdict, invariant,
-	// key and text. Not safe for concurrent use.
-	Find func(v verify.Verdict, invariant, key, text string)
+	// findings takes what a fault found that no history shows. Not safe for concurrent use.
+	findings *runnerFindings
 	// Missed adds a time limit that was missed.
 	Missed func(missedLimit)
 	// Evidence ends the collectors and returns what they hold that has not

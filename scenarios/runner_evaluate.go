@@ -51,6 +51,7 @@ func Evaluate(dir string) (reports.Scenario, error) {
 		}
 	}
 	// A hang comes before its consequences.
+	found.addStallAtStop(h)
 	hangs := judgeTimeouts(e, found.Timeouts)
 	for _, f := range hangs {
 		result.Verdict = verify.Worse(result.Verdict, f.Verdict)

@@ -36,6 +36,8 @@ type runnerFindings struct {
 	Missed []missedLimit `json:"missed_limits,omitempty"`
 	// Timeouts get their verdict then too.
 	Timeouts []timeout `json:"timeouts,omitempty"`
+	// StallAtStop is [evidence.Machine.Stall] for the time after the history, in which the system was stopped.
+	StallAtStop float64 `json:"stall_at_stop,omitempty"`
 	// NeverReady says that the run ended with a timeout at the system's start, so there is nothing to check.
 	NeverReady bool `json:"never_ready,omitempty"`
 	// Warnings name the faults of a schedule whose state never came.
@@ -56,8 +58,14 @@ type missedLimit struct {
 	Text      string `json:"text"`
 }
 
+// find reports what is no failure of the system.
 func (o *runnerFindings) find(v verify.Verdict, invariant, key, text string) {
-	o.Findings = append(o.Findings, verify.Finding{Invariant: invariant, Verdict: v, Key: key, Text: text})
+	o.Findings = append(o.Findings, verify.NoFailure(verify.Finding{Invariant: invariant, Key: key, Text: text}, v))
+}
+
+// breach reports a failure that no timeout and no slowness can explain.
+func (o *runnerFindings) breach(invariant, key, text string) {
+	o.Findings = append(o.Findings, verify.Finding{Invariant: invariant, Verdict: verify.Fail, Key: key, Text: text})
 }
 
 func (o *runnerFindings) miss(m missedLimit) { o.Missed = append(o.Missed, m) }
@@ -67,8 +75,7 @@ func (o *runnerFindings) miss(m missedLimit) { o.Missed = append(o.Missed, m) }
 func (o *runnerFindings) withVerdicts(e *verify.Evidence) []verify.Finding {
 	all := slices.Clone(o.Findings)
 	for _, m := range o.Missed {
-		v, why := verify.MissedLimit(e.History, m.From, m.To)
-		all = append(all, verify.Finding{Invariant: m.Invariant, Verdict: v, Key: m.Key, Text: m.Text + why, Limit: true})
+		all = append(all, verify.Missed(e.History, verify.Finding{Invariant: m.Invariant, Key: m.Key, Text: m.Text}, m.From, m.To))
 	}
 	for i := range all {
 		if all[i].Invariant == "comes-to-rest" && e.LeftBroken() {

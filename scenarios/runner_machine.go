@@ -11,6 +11,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/proctime"
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/verify"
 )
 
 // machineEvery is the length of the stretches that the machine is measured over. A
@@ -28,15 +29,23 @@ func watchMachine(record func(evidence.Record), watched *atomic.Int32, container
 	done.Go(func() {
 		tick := time.NewTicker(machineEvery)
 		defer tick.Stop()
-		for before := readMachine(containers); ; {
+		pulse := startPulse(evidence.Now)
+		defer pulse.stop()
+		before := readMachine(containers)
+		for isLast := false; !isLast; {
 			select {
 			case <-tick.C:
 			case <-quit:
-				return
+				isLast = true
 			}
+			if time.Duration(evidence.Now()-before.at) < verify.LeastStall {
+				continue // too short for the kernel's CPU times, and for a stall
+			}
+			stall := pulse.stall()
 			now := readMachine(containers)
 			if m := now.since(before); m.Seconds > 0 {
 				m.Beside = int(watched.Load()) - 1
+				m.Stall = stall.Round(time.Millisecond).Seconds()
 				record(evidence.Record{T: now.at, Kind: evidence.KindMachine, Machine: &m})
 			}
 			before = now
@@ -57,12 +66,14 @@ func containersOf(stack infra.Stack) []infra.Node {
 type machineReading struct {
 	at   int64
 	busy time.Duration         // CPU time
+	disk time.Duration         // in which all work waited for a disk
 	own  map[int]time.Duration // CPU time of this process, and of each container, with all below it
 }
 
 func readMachine(containers []infra.Node) machineReading {
 	m := machineReading{at: evidence.Now()}
 	m.busy, _ = proctime.Machine()
+	m.disk = proctime.DiskWait()
 	table := proctime.Read() // last: it takes a while on a busy machine
 	m.own = map[int]time.Duration{os.Getpid(): table.Tree(os.Getpid())}
 	for _, n := range containers {
@@ -86,6 +97,6 @@ func (m *machineReading) since(before machineReading) evidence.Machine {
 	others := max(0, busy-own).Seconds() * float64(cores) / float64(runtime.NumCPU())
 	return evidence.Machine{
 		Seconds: time.Duration(m.at - before.at).Seconds(), Cores: cores,
-		Own: own.Seconds(), Others: others,
+		Own: own.Seconds(), Others: others, DiskWait: max(0, m.disk-before.disk).Seconds(),
 	}
 }

@@ -80,7 +80,10 @@ func (x *variantRun) run(ctx context.Context) reports.Scenario {
 	if ctx.Err() == nil {
 		x.noteError(guard("saving the evidence", func() error { return x.save(ctx) }))
 	}
+	stopping := startPulse(x.clock)
 	x.noteError(guard("stop", func() error { return errors.Join(x.close(ctx), x.journal.Close()) }))
+	x.findings.StallAtStop = stopping.stall().Round(time.Millisecond).Seconds()
+	stopping.stop()
 	stopWatch()
 	cue(x.cues.stopped)
 	if ctx.Err() != nil {
@@ -144,7 +147,7 @@ func (x *variantRun) open(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, x.journal.Close())
 	}
-	x.env.Find = x.findings.find
+	x.env.findings = &x.findings
 	x.env.Missed = x.findings.miss
 	x.env.States = &x.states
 	x.clients = newClients(x.env.Target, x.clock, x.record)
@@ -205,6 +208,7 @@ func (x *variantRun) meta() *evidence.Meta {
 		},
 	}
 	meta.Params[evidence.ParamReportsReplays] = "true"
+	meta.Params[evidence.ParamMeasuresStalls] = "true"
 	if x.variant.Release == "" {
 		meta.Params[evidence.ParamRequiresGeneration] = "true"
 		meta.Params[evidence.ParamAwaitsKafka] = "true"

@@ -45,7 +45,7 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 	<-resolved
 	watching.Wait()
 	if reader := x.env.reader.process; !reader.Running() {
-		x.findings.find(verify.Fail, "no-crash", "", fmt.Sprintf("the log reader ended by itself with %v; see %s", reader, readerOutputFile))
+		x.findings.breach("no-crash", "", fmt.Sprintf("the log reader ended by itself with %v; see %s", reader, readerOutputFile))
 	}
 	return err
 }

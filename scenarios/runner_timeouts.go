@@ -50,6 +50,14 @@ func (x *variantRun) noteTimeout(err error, fault *evidence.Fault) {
 	})
 }
 
+// addStallAtStop adds that stall to the readings, if a step timed out after the history had ended.
+func (o *runnerFindings) addStallAtStop(h *evidence.History) {
+	timedOutLater := slices.ContainsFunc(o.Timeouts, func(t timeout) bool { return t.To > h.End })
+	if timedOutLater && len(h.Machine) > 0 && o.StallAtStop >= verify.LeastStall.Seconds() {
+		h.Machine = append(h.Machine, evidence.Machine{At: h.End, Seconds: o.StallAtStop, Cores: h.Machine[0].Cores, Stall: o.StallAtStop})
+	}
+}
+
 // judgeTimeouts puts a process that did not respond first, because that also keeps other steps waiting for emails.
 func judgeTimeouts(e *verify.Evidence, all []timeout) []verify.Finding {
 	var causes, others []verify.Finding
@@ -70,8 +78,7 @@ func (t timeout) judge(e *verify.Evidence, all []timeout) verify.Finding {
 	}
 	// The history ends before the system is stopped. Its last readings of the machine stand for that time.
 	unmeasured := max(0, t.To-e.End)
-	v, why := verify.MissedLimit(e.History, t.From-unmeasured, t.To-unmeasured)
-	return verify.Finding{Invariant: noHang, Verdict: v, Text: t.Text + why, Limit: true}
+	return verify.Missed(e.History, verify.Finding{Invariant: noHang, Text: t.Text}, t.From-unmeasured, t.To-unmeasured)
 }
 
 // causeInScenario says why a correct system may have kept the step waiting; "" means that nothing explains it.

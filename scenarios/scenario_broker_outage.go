@@ -357,9 +357,9 @@ func checkExpiredNotSent(c *checking) {
 	for _, key := range asked.Campaign.Keys {
 		switch m := c.Mails[key]; {
 		case m.Delivered():
-			c.find(verify.Fail, key, "it was delivered, and it had expired before the broker was available again")
+			c.breach(key, "it was delivered, and it had expired before the broker was available again")
 		case m.State() != "expired":
-			c.find(c.failUnlessBehind(unfinished(m.State())), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
+			c.behindOrSlowed(unfinished(m.State()), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
 		default:
 			laid++
 		}

@@ -197,23 +197,20 @@ func checkEveryReader(c *checking) {
 }
 
 func checkReader(c *checking, m *verify.Mail) {
-	breach := func(format string, args ...any) {
-		c.find(c.failUnlessBehind(len(m.Rows) == 1 && unfinished(m.State())), m.Key, fmt.Sprintf(format, args...))
-	}
 	if len(m.Rows) == 0 && !m.Confirmed() {
 		c.find(verify.Invalid, m.Key, "it has no row, and its campaign was never acknowledged")
 		return
 	}
 	if len(m.Rows) != 1 {
-		breach("it has %d rows", len(m.Rows))
+		c.breach(m.Key, fmt.Sprintf("it has %d rows", len(m.Rows)))
 		return
 	}
 	gone := strings.HasPrefix(strings.ToLower(recipientOf(m)), "gone")
 	switch state := m.State(); {
 	case gone && state == "sent", !gone && state == "dead":
-		breach("its recipient is %s, and its state is %s", recipientOf(m), state)
+		c.slowed(c.Lifetime(m.Key), m.Key, fmt.Sprintf("its recipient is %s, and its state is %s", recipientOf(m), state))
 	case state != "sent" && state != "dead" && state != "unknown":
-		breach("its state is %q, and nobody stopped the campaign", state)
+		c.behindOrSlowed(unfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
 	}
 }
 

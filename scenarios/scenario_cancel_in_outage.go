@@ -82,6 +82,6 @@ func checkIsNotOvertaken(c *checking, f evidence.Fault, m *verify.Mail, cancelle
 	case arrived > f.End+int64(backlogProgressLimit): // on a busy machine, notifyd may have been right to stop waiting
 		c.missedFor(m.Key, f.End, arrived, text)
 	default:
-		c.find(verify.Fail, m.Key, text)
+		c.breach(m.Key, text)
 	}
 }

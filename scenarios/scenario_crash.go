@@ -17,7 +17,6 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/targets"
-	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
@@ -504,7 +503,7 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 		case reported == "pending":
 			s.run.env.Missed(missedLimit{From: began, To: evidence.Now(), Invariant: "reported-status-is-true", Key: key, Text: text})
 		default:
-			s.run.env.Find(verify.Fail, "reported-status-is-true", key, text)
+			s.run.env.findings.breach("reported-status-is-true", key, text)
 		}
 	}
 	return nil

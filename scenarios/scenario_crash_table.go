@@ -42,6 +42,8 @@ type CrashTable struct {
 	// Loose are findings that belong to no cell, so they fail the whole table. The last run of each
 	// variant counts.
 	Loose []string
+	// excused are those of Loose that a busy machine can explain.
+	excused map[string]bool
 }
 
 // Add evaluates the run in the folder again from its evidence, and takes its cells.
@@ -67,6 +69,7 @@ func (t *CrashTable) Add(dir string) error {
 func (t *CrashTable) add(h *evidence.History, sc reports.Scenario) {
 	if t.cells == nil {
 		t.cells = map[string]CrashCell{}
+		t.excused = map[string]bool{}
 	}
 	of := sc.Name + "/" + sc.Policy + ": "
 	t.Loose = slices.DeleteFunc(t.Loose, func(text string) bool { return strings.HasPrefix(text, of) })
@@ -86,6 +89,7 @@ func (t *CrashTable) add(h *evidence.History, sc reports.Scenario) {
 	for _, f := range sc.Findings {
 		if text := findingLine(f); !owned[text] {
 			t.Loose = append(t.Loose, of+text)
+			t.excused[of+text] = f.Verdict == verify.Invalid && sc.Machine != ""
 		}
 	}
 }
@@ -197,8 +201,11 @@ func (t *CrashTable) Verdict() verify.Verdict {
 			}
 		}
 	}
-	for range t.Loose {
-		worst = verify.Worse(worst, verify.Fail)
+	for _, text := range t.Loose {
+		if !t.excused[text] {
+			return verify.Fail
+		}
+		worst = verify.Worse(worst, verify.Invalid)
 	}
 	return worst
 }

@@ -13,7 +13,6 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
-	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
@@ -200,7 +199,7 @@ func checkExperiments(c *checking) {
 		}
 		c.looked(1)
 		if seen != want {
-			c.find(verify.Fail, "", f.Name+": "+f.Witness)
+			c.slowed(evidence.Span{From: f.Start, To: f.End}, "", f.Name+": "+f.Witness)
 		}
 	}
 }

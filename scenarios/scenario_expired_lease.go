@@ -72,7 +72,7 @@ func checkExpiredLease(c *checking) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		if copies := stored[key]; copies != 1 {
-			c.find(verify.Fail, key, fmt.Sprintf("%d copies were stored since the paused worker began its session; that worker was resumed after the email had been delivered", copies))
+			c.wrongCopies(key, copies == 0, fmt.Sprintf("%d copies were stored since the paused worker began its session; that worker was resumed after the email had been delivered", copies))
 		}
 	}
 }

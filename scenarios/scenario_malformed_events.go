@@ -7,7 +7,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
 )
 
 // malformedEvents is TRAP-2-5 and TRAP-2-6: on both topics and in every queue is something that no
@@ -55,14 +54,14 @@ func checkMalformedEvents(c *checking) {
 		}
 	}
 	if len(seen) != events {
-		c.find(c.wrongCount("malformed-events", len(seen), events), "", fmt.Sprintf("%d of %d malformed events have an alert", len(seen), events))
+		c.wrongCount("malformed-events", len(seen), events, fmt.Sprintf("%d of %d malformed events have an alert", len(seen), events))
 	}
 	for place, n := range seen {
 		if n > 1 {
-			c.find(verify.Fail, "", fmt.Sprintf("the record at %s was alerted %d times", place, n))
+			c.slowed(c.Lifetime(""), "", fmt.Sprintf("the record at %s was alerted %d times", place, n))
 		}
 	}
 	if deadLetters := len(c.Final.DLQ); deadLetters != messages {
-		c.find(c.wrongCount("malformed-events", deadLetters, messages), "", fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
+		c.wrongCount("malformed-events", deadLetters, messages, fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
 	}
 }

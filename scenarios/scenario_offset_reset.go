@@ -52,6 +52,6 @@ func checkOffsetReset(c *checking) {
 	case again < 200:
 		c.find(verify.Invalid, "", fmt.Sprintf("only %d events came again, the minimum is 200", again))
 	case absorbed < float64(again):
-		c.find(c.failUnlessBehind(true), "", fmt.Sprintf("%d events came again, %.0f were found to be duplicates", again, absorbed))
+		c.behind("", fmt.Sprintf("%d events came again, %.0f were found to be duplicates", again, absorbed))
 	}
 }

@@ -143,7 +143,7 @@ func checkTakenRowGetsNoDot(c *checking) {
 			}
 			c.looked(1)
 			if copies := len(m.Copies()); copies != 1 {
-				c.find(verify.Fail, key, fmt.Sprintf("%d copies were stored; its worker was resumed after the log reader had taken its row", copies))
+				c.wrongCopies(key, copies == 0, fmt.Sprintf("%d copies were stored; its worker was resumed after the log reader had taken its row", copies))
 			}
 			endsInContent := func(a *evidence.Attempt) bool { return a.Stage == "body" && a.DotAt == 0 }
 			if slices.ContainsFunc(m.Attempts, endsInContent) {

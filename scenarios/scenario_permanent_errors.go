@@ -145,15 +145,16 @@ func checkResponses(c *checking, permanent bool) (refused, claims int) {
 // checkResponse compares one email with what it must be, and returns how often it was claimed.
 func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
 	seen, claims := f.attempts(c.Meta.MaxAttempts)
-	breach := func(behind bool, format string, args ...any) {
-		v := c.failUnlessBehind(behind)
+	differs := func(behind bool, format string, args ...any) {
+		text := f.name + ": " + fmt.Sprintf(format, args...)
 		if len(m.Attempts) <= seen && c.outlastedFaults(m) {
-			v = verify.Invalid
+			c.find(verify.Invalid, m.Key, text)
+			return
 		}
-		c.find(v, m.Key, f.name+": "+fmt.Sprintf(format, args...))
+		c.behindOrSlowed(behind, m.Key, text)
 	}
 	if n := len(m.Attempts); n != seen {
-		breach(n < seen, "the server saw %d attempts, %d are right", n, seen)
+		differs(n < seen, "the server saw %d attempts, %d are right", n, seen)
 	}
 	waited := false
 	for i := range m.Transitions {
@@ -162,16 +163,16 @@ func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
 		waited = waited || tr.To == "FAILED"
 	}
 	if claimed != claims {
-		breach(claimed < claims, "claimed %d times, %d are right", claimed, claims)
+		differs(claimed < claims, "claimed %d times, %d are right", claimed, claims)
 	}
 	if waited && claims == 1 {
-		breach(false, "it waited for another attempt, and none can end otherwise")
+		differs(false, "it waited for another attempt, and none can end otherwise")
 	}
 	if m.State() != f.end() {
-		breach(unfinished(m.State()), "its state is %q, not %q", m.State(), f.end())
+		differs(unfinished(m.State()), "its state is %q, not %q", m.State(), f.end())
 	}
 	if f.end() == "dead" && (m.DeadLetters != 1 || !m.Alerted("dead")) {
-		breach(m.DeadLetters <= 1, "%d dead letters, alerted: %t", m.DeadLetters, m.Alerted("dead"))
+		differs(m.DeadLetters <= 1, "%d dead letters, alerted: %t", m.DeadLetters, m.Alerted("dead"))
 	}
 	return claimed
 }
@@ -217,6 +218,6 @@ func checkRetryQueues(c *checking) {
 	case published == 0 || due == 0:
 		c.find(verify.Invalid, "", "the system counted no message through its retry queues")
 	case published > slack*float64(due):
-		c.find(verify.Fail, "", fmt.Sprintf("%.0f messages went through the retry queues for %d refusals that ask for one", published, due))
+		c.slowed(c.Lifetime(""), "", fmt.Sprintf("%.0f messages went through the retry queues for %d refusals that ask for one", published, due))
 	}
 }

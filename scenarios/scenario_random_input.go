@@ -19,7 +19,6 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
-	"mailproof/harness/verify"
 )
 
 const (
@@ -238,7 +237,7 @@ func (i *randomInputs) Witness(ctx context.Context) (faults.Witness, error) {
 		_, metric, _ := strings.Cut(name, " ")
 		first, last := slices.Min(samples[:third]), slices.Min(samples[len(samples)-third:])
 		if last > 1.5*first+grows[metric] {
-			i.env.Find(verify.Fail, growthBound, "", fmt.Sprintf("%s rose from %.0f to %.0f", name, first, last))
+			i.env.findings.breach(growthBound, "", fmt.Sprintf("%s rose from %.0f to %.0f", name, first, last))
 		}
 	}
 	return i.Inputs.Witness(ctx)

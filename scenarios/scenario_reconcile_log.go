@@ -31,7 +31,7 @@ func checkReconciled(c *checking) {
 	c.looked(len(became))
 	for _, row := range c.Final.Rows {
 		if row.State != "sent" {
-			c.find(c.failUnlessBehind(unfinished(row.State) || row.State == "unknown"), row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
+			c.behindOrSlowed(unfinished(row.State) || row.State == "unknown", row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
 		}
 	}
 	if len(became) == 0 {

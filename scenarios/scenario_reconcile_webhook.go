@@ -12,7 +12,6 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/verify"
 	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
@@ -168,7 +167,7 @@ func (h *hooking) lie(ctx context.Context) error {
 		}
 		_ = resp.Body.Close() // nothing of it is read
 		if resp.StatusCode != http.StatusUnauthorized {
-			h.env.Find(verify.Fail, bouncesAreReported, d.Key, "a webhook without any signature got "+resp.Status)
+			h.env.findings.breach(bouncesAreReported, d.Key, "a webhook without any signature got "+resp.Status)
 		}
 	}
 	return nil

@@ -84,7 +84,11 @@ func checkRecoveryAsPromised(c *checking) {
 			maxCopies := minCopies + btoi(slices.Contains(c.Faults[0].Keys, key))
 			if copies < minCopies || copies > maxCopies {
 				text := fmt.Sprintf("the recipient has %d copies, and the manual promises %d to %d", copies, minCopies, maxCopies)
-				c.find(c.failUnlessBehind(copies < minCopies), key, text)
+				if copies < minCopies {
+					c.behind(key, text)
+				} else {
+					c.slowed(c.Resent(key), key, text)
+				}
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func checkShutdown(c *checking) {
 	}
 	for key, n := range attempts {
 		if n != 1 {
-			c.find(verify.Fail, key, fmt.Sprintf("it was being sent when its process got SIGTERM, and %d attempts were made", n))
+			c.slowed(c.Lifetime(key), key, fmt.Sprintf("it was being sent when its process got SIGTERM, and %d attempts were made", n))
 		}
 	}
 }

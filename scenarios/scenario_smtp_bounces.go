@@ -130,13 +130,14 @@ func checkOnlyBadAddressesSuppressed(c *checking) {
 		c.looked(1)
 		switch to := m.Ops[0].Recipient; {
 		case bad[to] && len(m.Attempts) > 0:
-			c.find(verify.Fail, key, "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
+			c.breach(key, "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
 		case !bad[to] && len(m.Attempts) == 0:
-			v := c.failUnlessBehind(true)
-			if !m.Confirmed() {
-				v = verify.Invalid // the campaign was never acknowledged
+			text := "the campaign left out " + to + ", which had no hard bounce and no complaint"
+			if m.Confirmed() {
+				c.behind(key, text)
+			} else {
+				c.find(verify.Invalid, key, text) // the campaign was never acknowledged
 			}
-			c.find(v, key, "the campaign left out "+to+", which had no hard bounce and no complaint")
 		}
 	}
 }

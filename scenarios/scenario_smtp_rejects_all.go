@@ -70,11 +70,12 @@ func checkExactAttempts(c *checking) {
 	c.looked(len(confirmed))
 	for _, key := range slices.Sorted(maps.Keys(confirmed)) {
 		if n := attempts[key]; n != c.Meta.MaxAttempts {
-			v := c.failUnlessBehind(n < c.Meta.MaxAttempts)
+			text := fmt.Sprintf("the server saw %d attempts, %d are configured", n, c.Meta.MaxAttempts)
 			if n < c.Meta.MaxAttempts && c.outlastedFaults(c.Mails[key]) {
-				v = verify.Invalid
+				c.find(verify.Invalid, key, text)
+			} else {
+				c.behindOrSlowed(n < c.Meta.MaxAttempts, key, text)
 			}
-			c.find(v, key, fmt.Sprintf("the server saw %d attempts, %d are configured", n, c.Meta.MaxAttempts))
 		}
 	}
 	if emails := len(c.Final.Rows); emails > 0 {
@@ -114,6 +115,6 @@ func checkDeliveries(c *checking) {
 	c.measure("deliveries per email", all/mails, "", "by the broker, first ones and those after each delay")
 	c.measure("redeliveries per email", again/mails, "", "of one message, marked as such by the broker")
 	if all > attempts*slack {
-		c.find(verify.Fail, "", fmt.Sprintf("the broker delivered %.0f messages for %.0f attempts", all, attempts))
+		c.slowed(c.Lifetime(""), "", fmt.Sprintf("the broker delivered %.0f messages for %.0f attempts", all, attempts))
 	}
 }

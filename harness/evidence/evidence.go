@@ -142,6 +142,9 @@ const (
 	// ParamAwaitsEvidence is "true" if the system has a log reader or an email provider's webhook, for which a retry
 	// may wait after an unknown outcome.
 	ParamAwaitsEvidence = "awaits_evidence"
+	// ParamMeasuresStalls is "true" if the readings of the machine include stalls. Runs of earlier releases lack it: a
+	// busy machine excuses fewer of their findings.
+	ParamMeasuresStalls = "measures_stalls"
 	// ParamBackup is "true" if the system has a backup provider.
 	ParamBackup = "backup"
 )
@@ -387,6 +390,8 @@ type Final struct {
 	Queues []QueueState `json:"queues,omitempty"`
 	// Topic is the whole event topic read from its start.
 	Topic []TopicRecord `json:"topic,omitempty"`
+	// Committed is the offset up to which each partition of Topic had been consumed before the rows were read.
+	Committed map[int32]int64 `json:"committed,omitempty"`
 	// Reported is the final reported status of each booking's latest email, by dedupe key: pending,
 	// sent, failed, cancelled, too-late, bounced.
 	Reported map[string]string `json:"reported,omitempty"`
@@ -550,6 +555,10 @@ type Machine struct {
 	Others float64 `json:"others"`
 	// Beside is how many other variants of the run were running.
 	Beside int `json:"beside,omitempty"`
+	// Stall is the longest time, in seconds, by which a timer of the harness was late.
+	Stall float64 `json:"stall,omitempty"`
+	// DiskWait is for how many seconds all of the machine's work waited for a disk.
+	DiskWait float64 `json:"disk_wait,omitempty"`
 
 	// Wall is the same instant as T on the wall clock; the recorder fills it in. A
 	// machine whose clock is being corrected gained 5 ms each second.

@@ -63,6 +63,7 @@ func (p *Pipeline) Final(ctx context.Context) (evidence.Final, error) {
 	var errs []error
 	read := func(err error) { errs = append(errs, err) }
 	var err error
+	f.Committed = p.committed(ctx) // before the rows, so that each consumed event has its row
 	f.Rows, err = p.rows(ctx)
 	read(err)
 	f.Outbox, err = p.outbox(ctx)

@@ -86,7 +86,7 @@ func checkOutageAlert(e *Evidence, a *evidence.Alert, r *report) {
 	})
 	r.looked(1)
 	if lasted := a.At.Sub(first); emails < outageRecipients || lasted < outageLasts-alertDelay {
-		r.breach("", "the alert %s came after %d emails had failed, the first of them %s before", a.Kind, emails, lasted.Round(time.Second))
+		r.slowed(e, between(e.Start, e.Monotonic(a.At)), "", "the alert %s came after %d emails had failed, the first of them %s before", a.Kind, emails, lasted.Round(time.Second))
 	}
 }
 
@@ -113,7 +113,7 @@ func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *report) {
 		}
 		r.looked(1)
 		if before, _ := slices.BinarySearchFunc(failed, a.At, time.Time.Compare); before < needed {
-			r.breach("", "the alert %s of %s came after %d failed attempts, and needs %d", a.Kind, a.Key, before, needed)
+			r.slowed(e, between(e.Start, e.Monotonic(a.At)), "", "the alert %s of %s came after %d failed attempts, and needs %d", a.Kind, a.Key, before, needed)
 		}
 	}
 }

@@ -16,15 +16,3 @@ func (e *Evidence) inFlight(m *Mail) bool {
 	}
 	return e.busy() && len(m.Rows) == 0 && m.terms.Way == evidence.ByKafka && m.Confirmed() && !m.MayBeCancelled()
 }
-
-// failUnlessBehind is the verdict for sources that disagree. behind says that one of them may only be
-// older than the other, which proves nothing about a busy system.
-func (e *Evidence) failUnlessBehind(behind bool) Verdict {
-	if behind && e.LeftBroken() {
-		return Invalid
-	}
-	if behind && e.busy() {
-		return Undecided
-	}
-	return Fail
-}

@@ -1,5 +1,7 @@
 package verify
 
+import "mailproof/harness/evidence"
+
 var campaignDelivered = rule{
 	name:      "campaign-delivered",
 	statement: "Every email of the campaign is delivered. Under at-most-once, only those that a killed process held may stay undelivered.",
@@ -8,6 +10,7 @@ var campaignDelivered = rule{
 	check: func(e *Evidence, r *report) {
 		var undelivered int
 		var example string
+		during := e.Lifetime("")
 		e.mails(func(m *Mail) {
 			if !isMarketing(m) {
 				return
@@ -17,12 +20,15 @@ var campaignDelivered = rule{
 				return
 			}
 			undelivered++
+			if !m.givenUp() {
+				during = evidence.Span{}
+			}
 			if _, held := e.killedHolder(m); !held {
 				example = m.Key
 			}
 		})
 		if excused := e.heldAtKills(isMarketing); undelivered > excused {
-			r.breach(example, "%d marketing emails were not delivered, and the kills excuse %d", undelivered, excused)
+			r.slowed(e, during, example, "%d marketing emails were not delivered, and the kills excuse %d", undelivered, excused)
 		}
 	},
 }

@@ -28,11 +28,20 @@ var cancelBeatsSchedule = rule{
 			}
 			r.looked(1)
 			if claim := m.firstClaim(); claim != nil && !e.releasedWithoutOffsets(due, claim.At) {
-				r.breach(m.Key, "claimed %s after it fell due (commit %d), although its cancellation %s %s before it fell due",
+				r.slowed(e, e.unnoticedOutage(m, due, claim.At), m.Key, "claimed %s after it fell due (commit %d), although its cancellation %s %s before it fell due",
 					time.Duration(claim.At-due).Round(time.Millisecond), claim.Order, how, time.Duration(due-cancelled).Round(time.Millisecond))
 			}
 		})
 	},
+}
+
+// unnoticedOutage returns the span in which a slow notifyd can have missed the outage that kept a cancellation in the
+// outbox. It is zero for a cancellation that was in Kafka in time.
+func (e *Evidence) unnoticedOutage(m *Mail, due, claimed int64) evidence.Span {
+	if e.path().cancelInKafka(m) <= due-int64(cancelLead) {
+		return evidence.Span{}
+	}
+	return between(m.firstCancel(), claimed)
 }
 
 // awaitsEvents reports a message that is released only when the events that precede its send_after are stored.

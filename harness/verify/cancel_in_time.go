@@ -129,10 +129,19 @@ func checkUnstored(e *Evidence, m *Mail, r *report) {
 	r.looked(1)
 	for i := range m.Transitions {
 		if tr := &m.Transitions[i]; tr.claim && e.began(tr) > since {
-			r.breach(m.Key, "claimed (commit %d), although %s", tr.Order, how)
+			r.slowed(e, e.heldInMemory(m, tr), m.Key, "claimed (commit %d), although %s", tr.Order, how)
 			return
 		}
 	}
+}
+
+// heldInMemory returns the span in which a rebalance can have taken a cancellation from the consumer that had read it.
+// It is zero for one that came by HTTP.
+func (e *Evidence) heldInMemory(m *Mail, claim *Transition) evidence.Span {
+	if cancel := m.cancelAcknowledged(); cancel != nil && cancel.Terms.Way == evidence.ByHTTP {
+		return evidence.Span{}
+	}
+	return between(e.Lifetime(m.Key).From, claim.At)
 }
 
 // unstoredReceipt returns since when the mail service had a cancellation of the message, and what shows it.

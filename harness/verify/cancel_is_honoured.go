@@ -64,7 +64,7 @@ func checkCancelSeen(e *Evidence, m *Mail, r *report) {
 	r.looked(1)
 	last := m.Transitions[len(m.Transitions)-1]
 	if (last.To == stDead || last.To == stUnknown) && !isTrue(last.New[e.Columns.Mails.CancelAsked]) {
-		r.breach(m.Key, "its cancellation was acknowledged, and the row is %s and knows nothing of it", last.To)
+		r.slowed(e, e.Lifetime(m.Key), m.Key, "its cancellation was acknowledged, and the row is %s and knows nothing of it", last.To)
 	}
 }
 

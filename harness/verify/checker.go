@@ -93,9 +93,7 @@ type rule struct {
 	rare bool
 	// namedOnly leaves it out for a history that names no checks, so that saved runs keep their list.
 	namedOnly bool
-	// countsAttempts means that a timeout can break the rule: see [Evidence.AfterTimeouts].
-	countsAttempts bool
-	check          func(e *Evidence, r *report)
+	check     func(e *Evidence, r *report)
 }
 
 func (r rule) Name() string      { return r.name }
@@ -107,9 +105,6 @@ func (r rule) Check(e *Evidence) Outcome {
 	}
 	rep := &report{rule: r}
 	r.check(e, rep)
-	if r.countsAttempts {
-		e.AfterTimeouts(rep.out.Findings)
-	}
 	return rep.out
 }
 
@@ -122,15 +117,6 @@ type report struct {
 func (r *report) looked(n int) { r.out.Looked += n }
 
 func (r *report) skip(format string, args ...any) { r.out.Skipped = fmt.Sprintf(format, args...) }
-
-// breach reports a finding that fails the system.
-func (r *report) breach(key, format string, args ...any) { r.find(Fail, key, format, args...) }
-
-func (r *report) find(v Verdict, key, format string, args ...any) {
-	r.out.Findings = append(r.out.Findings, Finding{
-		Invariant: r.rule.name, Verdict: v, Key: key, Text: fmt.Sprintf(format, args...),
-	})
-}
 
 // mails calls f for each email in the order of keys.
 func (e *Evidence) mails(f func(m *Mail)) {

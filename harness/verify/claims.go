@@ -25,7 +25,7 @@ var failuresHaveACause = rule{
 				switch c.next {
 				case stFailed, stSending, stCancelled: // DEAD and UNKNOWN have rules of their own
 					if e.failureCause(m, c) == "" {
-						e.reportFailure(m, c, r)
+						r.slowed(e, c.held(), m.Key, "%s, and nothing from outside made it fail", e.describe(c))
 					}
 				case stPending: // on a busy machine, a worker can stand still for long enough to be taken for dead
 					if e.isEarlyAbsence(c.settled) && e.failureCause(m, c) == "" {
@@ -37,24 +37,18 @@ var failuresHaveACause = rule{
 	},
 }
 
-// reportFailure reports a failed attempt without a cause. A timeout, or an email postponed
-// behind slow ones, counts as a missed time limit.
-func (e *Evidence) reportFailure(m *Mail, c claim, r *report) {
-	const text = "%s, and nothing from outside made it fail"
-	if e.reachedLimit(c) || e.timedOutBeforeDot(c) || e.costNothing(c) {
-		r.missed(e, c.At, c.end, m.Key, text, e.describe(c))
-		return
+// timedOut returns a claim of the email that lasted until the sender's time limit, although no fault touched it.
+func (e *Evidence) timedOut(m *Mail) (claim, bool) {
+	for _, c := range e.claims(m) {
+		if c.settled != nil && c.next != stSent && e.reachedLimit(c) && e.failureCause(m, c) == "" {
+			return c, true
+		}
 	}
-	r.breach(m.Key, text, e.describe(c))
+	return claim{}, false
 }
 
-// shortestTimeout is the shortest of the timeouts before an email's final dot: the wait for a new session.
-const shortestTimeout = int64(2 * time.Second)
-
-// timedOutBeforeDot reports a claim that wrote no final dot, and lasted long enough for a timeout of its connection.
-func (e *Evidence) timedOutBeforeDot(c claim) bool {
-	wroteDot := slices.ContainsFunc(c.attempts, func(a *evidence.Attempt) bool { return a.DotAt > 0 })
-	return !wroteDot && c.end-e.requested(c) >= shortestTimeout
+func (e *Evidence) reachedLimit(c claim) bool {
+	return c.end-e.requested(c)+sameInstant >= e.sendLimit()
 }
 
 // claim is the time in which one worker owned the row of an email.

@@ -39,10 +39,10 @@ func TestAnEmailMayBePostponedAfterThreeRecipientsOfItsDomainHaveFailed(t *testi
 }
 
 // A mail server that stands still on a busy machine lets the wait for a new session time out.
-func TestAFailureBeforeTheDotMissesATimeLimitOnlyAfterTheShortestTimeout(t *testing.T) {
+func TestInASavedRunAFailureBeforeTheDotMissesATimeLimitOnlyAfterTheShortestTimeout(t *testing.T) {
 	t.Parallel()
 	for took, missesLimit := range map[time.Duration]bool{time.Second: false, 2 * time.Second: true} {
-		w := newWorld("at-least-once", "plain")
+		w := newWorld("at-least-once", "plain").ofEarlierRelease()
 		m := w.mail("b1").confirmed().claimed(worker).try(brokenOff)
 		w.pass(took)
 		m.failed().claimed(worker).try().sent()

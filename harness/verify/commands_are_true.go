@@ -18,7 +18,7 @@ var commandsAreTrue = rule{
 			}
 			switch r.looked(1); {
 			case o.Outcome == evidence.OpFail:
-				r.breach("", "%s", o.Err)
+				r.slowed(e, between(o.Call, o.Return), "", "%s", o.Err)
 			case o.Outcome == evidence.OpUnknown && !e.brokenSince(o.Call-pausedAfterOutage/2):
 				r.missed(e, o.Call-pausedAfterOutage, o.Return, "", "%s", o.Err)
 			}

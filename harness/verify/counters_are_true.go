@@ -90,7 +90,11 @@ func (e *Evidence) checkCounter(r *report, counter, label string, least, most in
 	if e.workerAffected(e.Start, e.Final.At) || len(e.Final.Pending) > 0 || e.busy() {
 		least = 0 // what a process counts last dies with it; the log goes on after the counters are read
 	}
-	if int(sum) < least || int(sum) > most {
-		r.breach("", "%s{%s} counts %.0f; the evidence holds %d to %d", counter, label, sum, least, most)
+	const text = "%s{%s} counts %.0f; the evidence holds %d to %d"
+	switch {
+	case int(sum) > most:
+		r.breach("", text, counter, label, sum, least, most)
+	case int(sum) < least: // a statement may commit after its timeout
+		r.slowed(e, e.Lifetime(""), "", text, counter, label, sum, least, most)
 	}
 }

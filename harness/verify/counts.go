@@ -53,7 +53,7 @@ func (c *Counts) add(e *Evidence, m *Mail) {
 		c.Delivered++
 		c.Duplicates += stored - 1
 	}
-	if lost, _ := e.lost(m); lost {
+	if lost, _ := e.lost(m); lost && !e.isOnlyLate(m) {
 		c.Lost++
 	}
 	switch m.State() {

@@ -9,16 +9,15 @@ import (
 )
 
 var deadJustified = rule{
-	name:           "dead-justified",
-	statement:      "An email becomes DEAD only after a permanent failure, for a malformed address, or after all its attempts have failed. A limit of the account makes no email DEAD. The dead-letter queue holds the dead emails and nothing else.",
-	rare:           true,
-	countsAttempts: true,
+	name:      "dead-justified",
+	statement: "An email becomes DEAD only after a permanent failure, for a malformed address, or after all its attempts have failed. A limit of the account makes no email DEAD. The dead-letter queue holds the dead emails and nothing else.",
+	rare:      true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			// A cancellation leaves the dead letter of an email that had died where it is.
 			buried := m.State() == dead || m.State() == cancelled && m.deaths() > 0
 			if m.DeadLetters > 0 && !buried && !e.waiting(m) {
-				r.find(e.failUnlessBehind(true), m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.DeadLetters, m.State())
+				r.behind(e, m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.DeadLetters, m.State())
 			}
 			if m.State() == dead {
 				r.looked(1)
@@ -40,13 +39,14 @@ func checkDeath(e *Evidence, m *Mail, r *report) {
 		return
 	}
 	if made, limit := m.Rows[0].Attempts, e.limit(m); made < limit {
-		r.breach(m.Key, "DEAD after %d of %d attempts, and the mail server never rejected it permanently", made, limit)
+		r.slowed(e, e.overruns(m), m.Key, "DEAD after %d of %d attempts, and the mail server never rejected it permanently", made, limit)
 		return
 	}
 	claims := e.claims(m)
 	if len(claims) == 0 { // no log: the ledger has to show each attempt
-		if len(m.Attempts) < m.Rows[0].Attempts && !e.workerAffected(e.lifetime(m)) {
-			r.breach(m.Key, "DEAD with %d attempts claimed, but the mail server saw only %d", m.Rows[0].Attempts, len(m.Attempts))
+		life := e.Lifetime(m.Key)
+		if len(m.Attempts) < m.Rows[0].Attempts && !e.workerAffected(life.From, life.To) {
+			r.slowed(e, life, m.Key, "DEAD with %d attempts claimed, but the mail server saw only %d", m.Rows[0].Attempts, len(m.Attempts))
 		}
 		return
 	}
@@ -56,11 +56,11 @@ func checkDeath(e *Evidence, m *Mail, r *report) {
 		return
 	}
 	if a := e.limitCharged(m, last); a != nil {
-		r.breach(m.Key, "DEAD: attempt %d was %s; a limit of the account is not the fault of the email", a.ID, replyOf(a))
+		r.slowed(e, e.overrun(last), m.Key, "DEAD: attempt %d was %s; a limit of the account is not the fault of the email", a.ID, replyOf(a))
 	} else if e.failureCause(m, last) == "" {
-		r.breach(m.Key, "DEAD: %s, and nothing from outside made it fail", e.describe(last))
+		r.slowed(e, last.held(), m.Key, "DEAD: %s, and nothing from outside made it fail", e.describe(last))
 	} else if f := e.connectionRefused(last); f != nil {
-		r.breach(m.Key, "DEAD: %s, because %s refused every connection; an outage of the server is not the fault of the email", e.describe(last), f.Name)
+		r.slowed(e, e.overrun(last), m.Key, "DEAD: %s, because %s refused every connection; an outage of the server is not the fault of the email", e.describe(last), f.Name)
 	}
 }
 
@@ -77,14 +77,6 @@ func noAddress(m *Mail) bool {
 	}
 	a, err := mail.ParseAddress(o.Recipient)
 	return err != nil || a.Address != o.Recipient || hasStrayCharacter(o.Recipient)
-}
-
-// lifetime is from the email's first operation to the end of the run.
-func (e *Evidence) lifetime(m *Mail) (from, to int64) {
-	if len(m.Ops) > 0 {
-		return m.Ops[0].Call, e.End
-	}
-	return e.Start, e.End
 }
 
 // checkDeadAlerts finds alerts of an email that never was dead, and a second
@@ -106,7 +98,7 @@ func checkDeadAlerts(e *Evidence, m *Mail, r *report) {
 		return
 	}
 	if alerts > deaths && !e.workerAffected(m.firstDeath(e), e.End) {
-		r.breach(m.Key, "%d alerts for %d deaths, and no fault explains a repeat", alerts, deaths)
+		r.slowed(e, e.Lifetime(m.Key), m.Key, "%d alerts for %d deaths, and no fault explains a repeat", alerts, deaths)
 	}
 }
 

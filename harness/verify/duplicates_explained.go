@@ -29,9 +29,14 @@ func checkExtraCopies(e *Evidence, m *Mail, copies []*evidence.Attempt, r *repor
 		if e.hasCause(m, before, extra) {
 			continue
 		}
-		r.breachUnlessSlow(e, m, before, "copy %d of %d (attempt %d) has no cause: no fault kept the system from knowing and recording the outcome of attempt %d before it (%s)",
-			i+1, len(copies), extra.ID, before.ID, replyOf(before))
+		r.slowed(e, e.unrecorded(m, before, min(before.From, extra.From)), m.Key, "copy %d of %d (attempt %d) has no cause: no fault kept the system from knowing and recording the outcome of attempt %d before it (%s)%s",
+			i+1, len(copies), extra.ID, before.ID, replyOf(before), e.stoppedDuring(m, before))
 	}
+}
+
+// excusesCopy reports that the machine was too slow for a duplicate without a cause to be a failure.
+func (e *Evidence) excusesCopy(m *Mail, before, extra *evidence.Attempt) bool {
+	return e.excuses(Finding{Invariant: "duplicates-explained", Key: m.Key}, e.unrecorded(m, before, min(before.From, extra.From)))
 }
 
 func (e *Evidence) mayDuplicate(m *Mail) bool {

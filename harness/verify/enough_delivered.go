@@ -21,8 +21,21 @@ var enoughDelivered = rule{
 			r.find(Invalid, "", text+"; the scenario did not finish its steps, and left %d DEAD without a replay", owed, due, delivered, n)
 			return
 		}
+		if delivered+e.owedAndGivenUp() >= due {
+			r.slowed(e, e.Lifetime(""), "", text, owed, due, delivered)
+			return
+		}
 		r.breach("", text, owed, due, delivered)
 	},
+}
+
+func (e *Evidence) owedAndGivenUp() (n int) {
+	e.mails(func(m *Mail) {
+		if !isMarketing(m) && e.missed(m) && m.givenUp() {
+			n++
+		}
+	})
+	return n
 }
 
 // givenUpAfterTimeout returns the claim that timed out, for each owed ticket that is DEAD or UNKNOWN

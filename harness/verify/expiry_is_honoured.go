@@ -14,20 +14,20 @@ var expiryIsHonoured = rule{
 		}
 		e.mails(func(m *Mail) {
 			for i := range m.Transitions {
-				checkNotExpired(m, &m.Transitions[i], column, r)
+				checkNotExpired(e, m, &m.Transitions[i], column, r)
 			}
 		})
 	},
 }
 
 // checkNotExpired compares a claim with the expiry that was asked for, and with the one in the row.
-func checkNotExpired(m *Mail, tr *Transition, column string, r *report) {
+func checkNotExpired(e *Evidence, m *Mail, tr *Transition, column string, r *report) {
 	if late := tr.CommitAt.Sub(m.ExpiresAt); tr.claim && !m.ExpiresAt.IsZero() && late > claimInProgress {
 		what := "request"
 		if m.Campaign != "" {
 			what = "campaign"
 		}
-		r.breach(m.Key, "claimed %s after its %s had expired (commit %d)", late.Round(time.Millisecond), what, tr.Order)
+		r.slowed(e, between(tr.At-int64(late), tr.At), m.Key, "claimed %s after its %s had expired (commit %d)", late.Round(time.Millisecond), what, tr.Order)
 		return
 	}
 	text := tr.New[column]
@@ -41,6 +41,6 @@ func checkNotExpired(m *Mail, tr *Transition, column string, r *report) {
 		return
 	}
 	if late := tr.CommitAt.Sub(at); tr.claim && late > claimInProgress {
-		r.breach(m.Key, "claimed %s after it had expired (commit %d)", late.Round(time.Millisecond), tr.Order)
+		r.slowed(e, between(tr.At-int64(late), tr.At), m.Key, "claimed %s after it had expired (commit %d)", late.Round(time.Millisecond), tr.Order)
 	}
 }

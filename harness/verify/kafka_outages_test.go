@@ -65,7 +65,7 @@ func TestACancellationCountsFromItsAnswerIfOnlyAnOutageOfKafkaHeldIt(t *testing.
 				return
 			}
 			require.Len(t, found, 1)
-			require.Equal(t, []any{verify.Fail, false, reminder.key}, []any{found[0].Verdict, found[0].Limit, found[0].Key})
+			require.Equal(t, []any{verify.Fail, true, reminder.key}, []any{found[0].Verdict, found[0].Limit, found[0].Key})
 		})
 	}
 }

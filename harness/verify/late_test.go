@@ -159,10 +159,10 @@ func TestCancelBehindALateConfirmation(t *testing.T) {
 	requirePass(t, w.rest().evaluate())
 }
 
-func TestARepeatAfterTheRelaysTimeoutIsAMissedLimit(t *testing.T) {
+func TestInASavedRunARepeatAfterTheRelaysTimeoutIsAMissedLimit(t *testing.T) {
 	t.Parallel()
 	verdict := func(gap time.Duration, others float64) verify.Verdict {
-		w := newWorld("at-least-once", "plain")
+		w := newWorld("at-least-once", "plain").ofEarlierRelease()
 		w.mail(simName(0)).delivered().topic = 2
 		w.pass(time.Minute)
 		w.add(evidence.Record{T: w.now, Kind: evidence.KindMachine, Machine: &evidence.Machine{Seconds: 120, Cores: 2, Others: 120 * others}})
@@ -176,10 +176,10 @@ func TestARepeatAfterTheRelaysTimeoutIsAMissedLimit(t *testing.T) {
 	require.Equal(t, verify.Fail, verdict(time.Second, 1.8), "too soon for a timeout")
 }
 
-func TestABusyMachineCanExplainARepeatedEventOnlyUnderShortTimers(t *testing.T) {
+func TestInASavedRunABusyMachineExplainsARepeatedEventOnlyUnderShortTimers(t *testing.T) {
 	t.Parallel()
 	evaluate := func(shortTimers string, others float64) verify.Verdict {
-		w := newWorld("at-least-once", "plain")
+		w := newWorld("at-least-once", "plain").ofEarlierRelease()
 		w.meta.Params[evidence.ParamShortTimers] = shortTimers
 		w.pass(10 * time.Second)
 		published := w.wall()

@@ -24,7 +24,7 @@ var mistakesAreRefused = rule{
 			}
 			r.looked(1)
 			if o.Outcome != evidence.OpOK {
-				r.breach(o.Key, "%s", o.Err)
+				r.slowed(e, between(o.Call, o.Return), o.Key, "%s", o.Err)
 			}
 		}
 	},

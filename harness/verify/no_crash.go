@@ -36,10 +36,20 @@ var noCrash = rule{
 			// Only a second SIGTERM allows an exit with an error.
 			asked := terminated[p.PID] > 1 || terminated[p.PID] == 1 && p.Detail == "exit status 0"
 			if p.Event == "exited" && !asked && !e.atCrashPoint(p) {
-				r.breach("", "%s (pid %d) ended by itself at %s: %s", p.Name, p.PID, e.ms(p.At), p.Detail)
+				r.slowed(e, e.slowExit(p, terminated[p.PID] > 0), "", "%s (pid %d) ended by itself at %s: %s", p.Name, p.PID, e.ms(p.At), p.Detail)
 			}
 		}
 	},
+}
+
+// slowExit returns the span in which slowness can explain the end of a process: its time to stop was over, or the
+// harness recorded its own signal late. It is zero for a crash.
+func (e *Evidence) slowExit(p *evidence.Process, terminated bool) evidence.Span {
+	endedLate := terminated && p.Detail == "exit status 1"
+	if !endedLate && p.Detail != "exit status 0" && p.Detail != "signal: killed" {
+		return evidence.Span{}
+	}
+	return between(p.At-e.sendLimit(), p.At)
 }
 
 // findPanics reports each different panic of a log once.

@@ -23,8 +23,8 @@ var noNeedlessSend = rule{
 			slices.SortStableFunc(dots, byDot)
 			for i := 1; i < len(dots); i++ {
 				if a := e.settledBefore(m, dots[:i], dots[i]); a != nil {
-					r.breachUnlessSlow(e, m, a, "attempt %d was sent, although nothing kept the system from knowing and recording the outcome of attempt %d (%s)",
-						dots[i].ID, a.ID, replyOf(a))
+					r.slowed(e, e.unrecorded(m, a, min(a.From, dots[i].From)), m.Key, "attempt %d was sent, although nothing kept the system from knowing and recording the outcome of attempt %d (%s)%s",
+						dots[i].ID, a.ID, replyOf(a), e.stoppedDuring(m, a))
 				}
 			}
 		})

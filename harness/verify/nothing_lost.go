@@ -27,7 +27,7 @@ var nothingLost = rule{
 				return
 			}
 			if lost, why := e.lost(m); lost {
-				r.breach(m.Key, "confirmed and not delivered: %s", why)
+				r.slowed(e, e.stillOnItsWay(m), m.Key, "confirmed and not delivered: %s", why)
 			}
 		})
 	},
@@ -85,6 +85,29 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 	default:
 		return true, "its state is " + m.State()
 	}
+}
+
+// stillOnItsWay returns the span in which slowness can explain an email that [Evidence.lost] reports: the evidence shows
+// it in the outbox, in Kafka or in a row that is not final, or only its alert is missing. It is zero for one that is gone.
+func (e *Evidence) stillOnItsWay(m *Mail) evidence.Span {
+	waits := e.waiting(m) && !e.consumedWithoutRow(m)
+	lacksAlert := m.givenUp() && (m.State() != expired || e.expiredEarly(m) == "")
+	if !waits && !lacksAlert {
+		return evidence.Span{}
+	}
+	return between(e.lastSign(m), e.End)
+}
+
+// consumedWithoutRow reports an email without a row, whose events have all left the outbox and will not be read again.
+func (e *Evidence) consumedWithoutRow(m *Mail) bool {
+	inOutbox := slices.ContainsFunc(m.Outbox, func(o *evidence.OutboxLeft) bool { return !o.Published })
+	unread := slices.ContainsFunc(m.Topic, func(rec *evidence.TopicRecord) bool { return rec.Offset >= e.Final.Committed[rec.Partition] })
+	return len(m.Rows)+len(m.Transitions) == 0 && len(m.Outbox) > 0 && e.Final.Topic != nil && !inOutbox && !unread
+}
+
+// isOnlyLate reports that the machine was too slow for such an email to count as lost.
+func (e *Evidence) isOnlyLate(m *Mail) bool {
+	return e.excuses(Finding{Key: m.Key}, e.stillOnItsWay(m))
 }
 
 // stillWorking reports that the system was working off a backlog at the time limit.

@@ -77,10 +77,12 @@ func (e *Evidence) Outcomes(chosen func(*Mail) bool) Outcomes {
 func (o *Outcomes) columnOf(e *Evidence, m *Mail) *int {
 	lost, _ := e.lost(m)
 	switch state := m.State(); {
-	case lost:
+	case lost && !e.isOnlyLate(m):
 		return &o.Lost
 	case !m.Confirmed():
 		return nil
+	case lost:
+		return &o.Pending
 	case m.Delivered():
 		return &o.Delivered
 	case m.discarded():
@@ -113,7 +115,7 @@ func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 	for i := 1; i < len(copies) && e.mayDuplicate(m); i++ {
 		if forgotten && i == 1 || e.hasCause(m, copies[i-1], copies[i]) {
 			allowed++
-		} else if e.tooBusyToJudge(m, copies[i-1]) {
+		} else if e.excusesCopy(m, copies[i-1], copies[i]) {
 			undecided++
 		}
 	}

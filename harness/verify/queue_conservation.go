@@ -21,7 +21,7 @@ var queueConservation = rule{
 func checkQueue(e *Evidence, q *evidence.QueueState, r *report) {
 	if strings.HasSuffix(q.Name, "dlq") {
 		if q.Messages != len(e.Final.DLQ) || q.Unacked != 0 {
-			r.find(e.failUnlessBehind(true), "", "queue %s counts %d messages (%d unacked), and %d could be read", q.Name, q.Messages, q.Unacked, len(e.Final.DLQ))
+			r.behind(e, "", "queue %s counts %d messages (%d unacked), and %d could be read", q.Name, q.Messages, q.Unacked, len(e.Final.DLQ))
 		}
 		return
 	}
@@ -31,6 +31,6 @@ func checkQueue(e *Evidence, q *evidence.QueueState, r *report) {
 	// messages alone shows what at-least-once dead-lettering holds back: it is
 	// neither ready nor unacked.
 	if q.Messages != 0 || q.Ready != 0 || q.Unacked != 0 {
-		r.find(e.failUnlessBehind(true), "", "queue %s is not empty although the system is idle: %d messages, %d ready, %d unacked", q.Name, q.Messages, q.Ready, q.Unacked)
+		r.behind(e, "", "queue %s is not empty although the system is idle: %d messages, %d ready, %d unacked", q.Name, q.Messages, q.Ready, q.Unacked)
 	}
 }

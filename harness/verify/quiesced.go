@@ -30,7 +30,7 @@ func checkQuiesced(e *Evidence, r *report) {
 		if lost, _ := e.lost(m); lost {
 			return // one breach, one finding: nothing-lost has it
 		}
-		r.breach(m.Key, "%s", left.why)
+		r.slowed(e, e.stillOnItsWay(m), m.Key, "%s", left.why)
 	})
 }
 

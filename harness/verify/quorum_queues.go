@@ -17,7 +17,7 @@ var quorumQueues = rule{
 	check: func(e *Evidence, r *report) {
 		for i := range e.Final.Queues {
 			r.looked(1)
-			checkReplicated(&e.Final.Queues[i], r)
+			checkReplicated(e, &e.Final.Queues[i], r)
 			checkDeadLettering(&e.Final.Queues[i], r)
 		}
 	},
@@ -53,13 +53,13 @@ func checkDeadLettering(q *evidence.QueueState, r *report) {
 	}
 }
 
-func checkReplicated(q *evidence.QueueState, r *report) {
+func checkReplicated(e *Evidence, q *evidence.QueueState, r *report) {
 	switch {
 	case q.Type != "quorum":
 		r.breach("", "queue %s is a %s queue, not a quorum queue", q.Name, q.Type)
 	case q.Members != members:
 		r.breach("", "queue %s has %d members, not %d", q.Name, q.Members, members)
 	case q.Leader == "":
-		r.breach("", "queue %s has no leader", q.Name)
+		r.slowed(e, between(e.bound(), e.End), "", "queue %s has no leader", q.Name)
 	}
 }

@@ -54,6 +54,6 @@ func checkUnrelayed(e *Evidence, o *evidence.OutboxLeft, r *report) {
 	case o.Dead, e.Final.Pending[o.Key] != "":
 		// nothing-lost wants its alert; quiesced evaluates what still waits.
 	default:
-		r.find(e.failUnlessBehind(true), o.Key, "event %s was committed and never published", o.EventID)
+		r.behind(e, o.Key, "event %s was committed and never published", o.EventID)
 	}
 }

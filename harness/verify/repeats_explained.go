@@ -2,7 +2,6 @@ package verify
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,10 +11,6 @@ import (
 // publishTolerance is how long after the end of a fault a relay may still find out
 // that its session is broken.
 const publishTolerance = time.Second
-
-// relayTimeout is the relay's timeout for a statement. A relay that cannot mark an event for so
-// long rightly publishes it again, and a busy machine can cause that.
-const relayTimeout = 5 * time.Second
 
 // repeatsExplained leaves out what the harness itself put on the topic.
 var repeatsExplained = rule{
@@ -45,16 +40,8 @@ var repeatsExplained = rule{
 			if e.relayAffected(relays, before.At-sameInstant, until+sameInstant) {
 				continue
 			}
-			text := fmt.Sprintf("event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
+			r.slowed(e, between(before.At, until), rec.Key, "event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
 				rec.EventID, (rec.At-before.At)/1e6, rec.Partition, before.Offset, rec.Offset)
-			switch {
-			case time.Duration(until-before.At) >= relayTimeout:
-				r.missed(e, before.At, until, rec.Key, "%s", text)
-			case e.Meta.Params[evidence.ParamShortTimers] == "true": // one of them may have begun before the first publish
-				r.missed(e, before.At-int64(relayTimeout), until, rec.Key, "%s", text)
-			default:
-				r.breach(rec.Key, "%s", text)
-			}
 		}
 	},
 }

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,8 +34,13 @@ var reportedStatusIsTrue = rule{
 			if want := all.mayBeReported(e.Meta.Params[evidence.ParamReportsReplays] != ""); !slices.Contains(want, got) {
 				beforeResend := len(all) > 1 && (got == failed || got == bounced)
 				behind := got == pending || got == failed && m.deaths() > 0 || got == sent && all.has(sent)
-				r.find(e.failUnlessBehind(behind || beforeResend), m.Key, "the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
+				text := fmt.Sprintf("the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
 					got, strings.Join(all.states(), ", sent again: "), all.copies(), strings.Join(want, " or "))
+				if behind || beforeResend {
+					r.behind(e, m.Key, "%s", text)
+				} else {
+					r.breach(m.Key, "%s", text)
+				}
 			}
 		})
 	},

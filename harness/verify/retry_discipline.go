@@ -13,9 +13,8 @@ import (
 const retrySlack = 50 * time.Millisecond
 
 var retryDiscipline = rule{
-	name:           "retry-discipline",
-	statement:      "After a temporary failure, an email waits for its retry delay, unless it tries the other provider. After an unknown outcome under at-least-once, it may wait for the second delay, if a log reader or a webhook can report it meanwhile. A log reader may put that retry off, and its proof of absence ends the wait. After a permanent failure, it gets no further attempt. No email gets more attempts than configured. A reply about the rate or the account is neither kind of failure.",
-	countsAttempts: true,
+	name:      "retry-discipline",
+	statement: "After a temporary failure, an email waits for its retry delay, unless it tries the other provider. After an unknown outcome under at-least-once, it may wait for the second delay, if a log reader or a webhook can report it meanwhile. A log reader may put that retry off, and its proof of absence ends the wait. After a permanent failure, it gets no further attempt. No email gets more attempts than configured. A reply about the rate or the account is neither kind of failure.",
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			checkGaps(e, m, r)
@@ -38,7 +37,7 @@ func checkLimit(e *Evidence, m *Mail, r *report) {
 		for i := range m.Transitions {
 			tr := &m.Transitions[i]
 			if n, ok := number(tr.New, e.Columns.Mails.Attempts); ok && tr.claim && int(n) > limit {
-				r.breach(m.Key, "claimed for attempt %d, %d are allowed (commit %d)", n, limit, tr.Order)
+				r.slowed(e, e.overruns(m), m.Key, "claimed for attempt %d, %d are allowed (commit %d)", n, limit, tr.Order)
 			}
 		}
 		return
@@ -50,7 +49,7 @@ func checkLimit(e *Evidence, m *Mail, r *report) {
 		}
 	}
 	if made > limit {
-		r.breach(m.Key, "%d attempts were made, %d are allowed", made, limit)
+		r.slowed(e, e.overruns(m), m.Key, "%d attempts were made, %d are allowed", made, limit)
 	}
 }
 
@@ -96,7 +95,7 @@ func checkGaps(e *Evidence, m *Mail, r *report) {
 			if e.faultBeforeSettled(m, a, next.From) != "" || m.byOlderHolder(a, next) {
 				continue
 			}
-			r.breach(m.Key, "attempt %d was made after attempt %d had got a permanent error: %s", next.ID, a.ID, a.Reply)
+			r.slowed(e, e.overruns(m), m.Key, "attempt %d was made after attempt %d had got a permanent error: %s", next.ID, a.ID, a.Reply)
 			continue
 		}
 		checkGap(e, m, a, next, number, r)
@@ -153,7 +152,7 @@ func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *re
 	}
 	want := leastDelay(e.Meta.RetryDelays, number)
 	if got := time.Duration(next.From - over); got < want-retrySlack {
-		r.breach(m.Key, "attempt %d began %s after attempt %d was over, the delay is %s", next.ID, got.Round(time.Millisecond), a.ID, want)
+		r.slowed(e, e.overruns(m), m.Key, "attempt %d began %s after attempt %d was over, the delay is %s", next.ID, got.Round(time.Millisecond), a.ID, want)
 	}
 }
 
@@ -213,7 +212,7 @@ func checkDelays(e *Evidence, m *Mail, r *report) {
 			want = max(want, delays[1])
 		}
 		if got := due.Sub(tr.CommitAt); got > want+delaySlack && !slices.ContainsFunc(claim.attempts, e.inRun) {
-			r.breach(m.Key, "it is put off for %s after %d attempts, the delay is %s (commit %d)", got.Round(time.Millisecond), n, want, tr.Order)
+			r.slowed(e, claim.held(), m.Key, "it is put off for %s after %d attempts, the delay is %s (commit %d)", got.Round(time.Millisecond), n, want, tr.Order)
 		}
 	}
 }

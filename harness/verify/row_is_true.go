@@ -21,7 +21,7 @@ var rowIsTrue = rule{
 				checkOutageIsFree(e, m, c, r)
 				// throttle-is-honoured has the replies with Retry-After.
 				if a := e.limitCharged(m, c); a != nil && (a.RetryAfter <= 0 || !throttled(a)) {
-					r.breach(m.Key, "attempt %d met a limit of the account (%s), and the row counts it (commit %d)", a.ID, replyOf(a), c.settled.Order)
+					r.slowed(e, e.overrun(c), m.Key, "attempt %d met a limit of the account (%s), and the row counts it (commit %d)", a.ID, replyOf(a), c.settled.Order)
 				}
 			}
 		})
@@ -46,7 +46,7 @@ func checkAttemptCount(e *Evidence, m *Mail, i int, r *report) {
 			return a.From >= began-sameInstant && a.To <= tr.At && a.DotAt > 0 && !aboutSender(a) && !e.inRun(a) && !e.causesFailover(a)
 		})
 		if evaluated >= 0 {
-			r.breach(m.Key, "attempt %d got %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, tr.Order)
+			r.slowed(e, e.overruns(m), m.Key, "attempt %d got %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, tr.Order)
 		}
 	default:
 		r.breach(m.Key, "%s → %s changed the number of attempts from %d to %d (commit %d)", orNone(tr.From), tr.To, before, after, tr.Order)
@@ -63,7 +63,7 @@ func checkOutageIsFree(e *Evidence, m *Mail, c claim, r *report) {
 	r.looked(1)
 	claimed, _ := number(c.New, e.Columns.Mails.Attempts)
 	if after, ok := number(c.settled.New, e.Columns.Mails.Attempts); ok && after >= claimed {
-		r.breach(m.Key, "%s refused the connection of attempt %d, and the row counts it (%s)", f.Name, claimed, c.next)
+		r.slowed(e, e.overrun(c), m.Key, "%s refused the connection of attempt %d, and the row counts it (%s)", f.Name, claimed, c.next)
 	}
 }
 

@@ -78,8 +78,14 @@ func newWorld(policy, server string) *world {
 	return &world{now: simStart, orders: map[string]int64{}, meta: evidence.Meta{
 		Scenario: "golden", Policy: policy, Server: server, MaxAttempts: 3, RetryDelays: simDelays, Lease: simLease,
 		Wall: simWall, Minimums: evidence.Minimums{Confirmed: 1, Undelivered: 1000},
-		Params: map[string]string{evidence.ParamStaleAfter: simStale.String(), evidence.ParamSubject: "booking"},
+		Params: map[string]string{evidence.ParamStaleAfter: simStale.String(), evidence.ParamSubject: "booking", evidence.ParamMeasuresStalls: "true"},
 	}}
+}
+
+// ofEarlierRelease makes the world that of a saved run which has no stalls among its readings.
+func (w *world) ofEarlierRelease() *world {
+	delete(w.meta.Params, evidence.ParamMeasuresStalls)
+	return w
 }
 
 func (w *world) wall() time.Time { return simWall.Add(time.Duration(w.now - simStart)) }

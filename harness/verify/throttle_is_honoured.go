@@ -68,7 +68,7 @@ func retryAfterSpan(a *evidence.Attempt) (at, until int64) {
 func checkComesBack(e *Evidence, m *Mail, a, next *evidence.Attempt, r *report) {
 	// A process may have died before it recorded the rejection.
 	if at, until := retryAfterSpan(a); next.From < until && e.faultBeforeSettled(m, a, next.From) == "" {
-		r.breach(m.Key, "attempt %d began %s after attempt %d, which got %s and asked to wait for %s",
+		r.slowed(e, e.overrunOf(m, a), m.Key, "attempt %d began %s after attempt %d, which got %s and asked to wait for %s",
 			next.ID, time.Duration(next.From-at).Round(time.Millisecond), a.ID, code(a), a.RetryAfter)
 	}
 }
@@ -91,7 +91,7 @@ func checkClientWaits(e *Evidence, m *Mail, a *evidence.Attempt, of []clientAtte
 			continue // checkComesBack has it
 		}
 		if claimed := claimOf(t.mail, t.Attempt); claimed > at+claimInProgress.Nanoseconds() && e.faultBeforeSettled(m, a, t.From) == "" {
-			r.breach(m.Key, "%s was asked by attempt %d to wait for %s, claimed %s after %s, and began attempt %d with it",
+			r.slowed(e, between(at, claimed), m.Key, "%s was asked by attempt %d to wait for %s, claimed %s after %s, and began attempt %d with it",
 				a.Client, a.ID, a.RetryAfter, t.mail.Key, time.Duration(claimed-at).Round(time.Millisecond), t.ID)
 			return
 		}
@@ -124,7 +124,7 @@ func checkCostsNothing(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 			if e.singledOut(m, a) {
 				return
 			}
-			r.breach(m.Key, "attempt %d got %s and cost one of its attempts: %d before the claim, %d after it, %s (commit %d)",
+			r.slowed(e, e.overrunOf(m, a), m.Key, "attempt %d got %s and cost one of its attempts: %d before the claim, %d after it, %s (commit %d)",
 				a.ID, code(a), held-1, left, tr.To, tr.Order)
 		}
 		due, err := parsePGTime(tr.New[c.NextAttemptAt])
@@ -132,7 +132,7 @@ func checkCostsNothing(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 			return // checkDueTimes of retry-discipline reads it again
 		}
 		if got := due.Sub(tr.CommitAt); got > a.RetryAfter+delaySlack {
-			r.breach(m.Key, "attempt %d was asked to wait for %s, and the email is put off for %s (commit %d)", a.ID, a.RetryAfter, got.Round(time.Millisecond), tr.Order)
+			r.slowed(e, e.overrunOf(m, a), m.Key, "attempt %d was asked to wait for %s, and the email is put off for %s (commit %d)", a.ID, a.RetryAfter, got.Round(time.Millisecond), tr.Order)
 		}
 		return
 	}

@@ -16,12 +16,16 @@ var machines = map[string]struct {
 	evidence.Machine
 	want verify.Verdict
 }{
-	"alone":                            {evidence.Machine{Cores: 2, Own: 0.5}, verify.Fail},
-	"alone, and it wastes the CPU":     {evidence.Machine{Cores: 2, Own: 2}, verify.Fail},
-	"beside others on a large machine": {evidence.Machine{Cores: 16, Own: 3, Beside: 3}, verify.Fail},
-	"beside others that fill it":       {evidence.Machine{Cores: 2, Own: 1.9, Beside: 2}, verify.Invalid},
-	"alone on one core":                {evidence.Machine{Cores: 1, Own: 0.9}, verify.Invalid},
-	"beside other programs":            {evidence.Machine{Cores: 2, Own: 0.5, Others: 1.5}, verify.Invalid},
+	"alone":                                 {evidence.Machine{Cores: 2, Own: 0.5}, verify.Fail},
+	"alone, and it wastes the CPU":          {evidence.Machine{Cores: 2, Own: 2}, verify.Fail},
+	"beside others on a large machine":      {evidence.Machine{Cores: 16, Own: 3, Beside: 3}, verify.Fail},
+	"beside others that fill it":            {evidence.Machine{Cores: 2, Own: 1.9, Beside: 2}, verify.Invalid},
+	"alone on one core":                     {evidence.Machine{Cores: 1, Own: 0.9}, verify.Invalid},
+	"stalled":                               {evidence.Machine{Cores: 2, Own: 0.1, Stall: 1}, verify.Invalid},
+	"its disk hangs":                        {evidence.Machine{Cores: 2, Own: 0.1, DiskWait: 2}, verify.Invalid},
+	"a timer is a little late":              {evidence.Machine{Cores: 2, Own: 0.1, Stall: 0.2}, verify.Fail},
+	"the run keeps its own harness waiting": {evidence.Machine{Cores: 2, Own: 2, Stall: 1}, verify.Fail},
+	"beside other programs":                 {evidence.Machine{Cores: 2, Own: 0.5, Others: 1.5}, verify.Invalid},
 }
 
 // on adds one reading of the machine for the whole history so far. Own and Others are in cores.
@@ -125,8 +129,8 @@ func TestADuplicateWhoseCauseCameLate(t *testing.T) {
 			m.w.pass(m.w.meta.Lease - 50*time.Millisecond)
 			m.try(noReply).unclear()
 		}, true, "at-least-once"},
-		"it never records the reply": {func(m *mail) { m.try().w.pass(m.w.meta.Lease + time.Second) }, false, "at-least-once"},
-		"it hangs up at once":        {func(m *mail) { m.try(noReply).unclear() }, false, "at-least-once"},
+		"its lease expired before the commit": {func(m *mail) { m.try().w.pass(m.w.meta.Lease + time.Second) }, true, "at-least-once"},
+		"it hangs up at once":                 {func(m *mail) { m.try(noReply).unclear() }, false, "at-least-once"},
 		"the policy allows none": {func(m *mail) {
 			m.try().w.pass(m.w.meta.Lease / 2)
 			m.w.process("notifyd-1", "killed")

@@ -7,10 +7,9 @@ import (
 )
 
 var unknownJustified = rule{
-	name:           "unknown-justified",
-	statement:      "An email is UNKNOWN only if the outcome of an attempt could not be known or recorded, and the policy allows no other attempt.",
-	rare:           true,
-	countsAttempts: true,
+	name:      "unknown-justified",
+	statement: "An email is UNKNOWN only if the outcome of an attempt could not be known or recorded, and the policy allows no other attempt.",
+	rare:      true,
 	check: func(e *Evidence, r *report) {
 		e.mails(func(m *Mail) {
 			if e.Meta.Params[evidence.ParamPostfixLog] != "" { // the reader would hide a needless UNKNOWN
@@ -24,19 +23,20 @@ var unknownJustified = rule{
 	},
 }
 
+const needlessUnknown = "UNKNOWN, and nothing kept the system from knowing and recording the outcome of each attempt"
+
 func checkUnknown(e *Evidence, m *Mail, r *report) {
 	r.looked(1)
 	if !e.outcomeUnknown(m) {
-		const text = "UNKNOWN, and nothing kept the system from knowing and recording the outcome of each attempt"
 		if n := len(m.Attempts); n > 0 {
-			r.breachUnlessSlow(e, m, m.Attempts[n-1], text)
+			r.slowed(e, e.unrecorded(m, m.Attempts[n-1], e.Start), m.Key, "%s%s", needlessUnknown, e.stoppedDuring(m, m.Attempts[n-1]))
 		} else {
-			r.breach(m.Key, text)
+			r.slowed(e, e.overruns(m), m.Key, needlessUnknown)
 		}
 		return
 	}
 	if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() && !m.expiredWhenUnknown() {
-		r.breach(m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
+		r.slowed(e, e.overruns(m), m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
 	}
 }
 

@@ -34,7 +34,7 @@ var urgentGoesFirst = rule{
 		})
 		for _, way := range []evidence.Way{evidence.ByHTTP, evidence.ByKafka} {
 			if all := met[way]; len(all) >= leastUrgent && !slices.ContainsFunc(all, overtaking.passed) {
-				r.breach(all[0].key, "none of the %d urgent emails by %s that met a backlog overtook it: this one waited %s, and %d of the %d that waited before it were claimed first",
+				r.slowed(e, between(all[0].until-int64(all[0].lasted), all[0].until), all[0].key, "none of the %d urgent emails by %s that met a backlog overtook it: this one waited %s, and %d of the %d that waited before it were claimed first",
 					len(all), way, all[0].lasted.Round(time.Millisecond), all[0].first, all[0].backlog)
 			}
 		}

@@ -43,7 +43,7 @@ type Finding struct {
 	Verdict   Verdict `json:"verdict"`   // fail, invalid, undecided, harness-error
 	Key       string  `json:"key"`       // the email's dedupe key, "" if it is about the run
 	Text      string  `json:"text"`      // what was expected, what was seen
-	// Limit marks a missed time limit, or its consequence: see [MissedLimit].
+	// Limit marks a finding that a timeout or slowness can explain: see [MissedLimit].
 	Limit bool `json:"time_limit,omitempty"`
 	// Timeline is the email's life in order, one line per piece of evidence.
 	Timeline []string `json:"timeline,omitempty"`
