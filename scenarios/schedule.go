@@ -60,6 +60,12 @@ type Schedule struct {
 	// docs/harness/write-a-scenario.md lists their names.
 	Timers     map[string]Duration `json:"timers,omitempty"`
 	BatchSizes map[string]int      `json:"batch_sizes,omitempty"`
+	// Attempts is how many an email gets, up to [MostAttempts]. 0 means that many, or the default with DefaultSettings.
+	Attempts int `json:"attempts,omitempty"`
+	// SharedAddresses allows several customers the same email address. Of generated customers, some then share one.
+	SharedAddresses bool `json:"shared_addresses,omitempty"`
+	// Settings are names of [Settings].
+	Settings []string `json:"settings,omitempty"`
 
 	generated     *generatedCustomers // in place of Customers
 	ignoredFields []string            // the warnings about its file
@@ -90,6 +96,8 @@ type Scheduled struct {
 	AtTicket bool `json:"at_ticket,omitempty"`
 	// Queue is the one that rabbitmq-queue-stopped stops; "" means the ticket queue.
 	Queue string `json:"queue,omitempty"`
+	// Delay makes a link slow instead of unreachable: each response is this late.
+	Delay Duration `json:"delay,omitzero"`
 }
 
 func (f Scheduled) String() string {
@@ -109,6 +117,9 @@ func (f Scheduled) String() string {
 	}
 	if f.Queue != "" {
 		text += ", queue " + f.Queue
+	}
+	if f.Delay > 0 {
+		text += fmt.Sprintf(", only slow by %.1f s", f.Delay.D().Seconds())
 	}
 	if f.AtTicket {
 		text += ", at a ticket"
@@ -267,7 +278,7 @@ func (s Schedule) problem() error {
 	if s.Backup && (s.HTTP() || s.Needs(faults.NeedsDesk)) {
 		return errors.New("backup needs an SMTP variant, and no fault in which an operator acts: operators see only the primary's emails")
 	}
-	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem(), s.thresholdsProblem()); err != nil {
+	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem(), s.thresholdsProblem(), s.configurationProblem()); err != nil {
 		return err
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
@@ -280,7 +291,7 @@ func (s Schedule) problem() error {
 		if err := s.faultProblem(f); err != nil {
 			return err
 		}
-		if err := cmp.Or(s.nestingProblem(i), s.progressProblem(f), s.queueProblem(f)); err != nil {
+		if err := cmp.Or(s.nestingProblem(i), s.progressProblem(f), s.queueProblem(f), f.delayProblem()); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i+1, f.Name, err)
 		}
 		if f.When != "" && !slices.Contains(States(s.Monolith), f.When) {
@@ -332,6 +343,9 @@ func (s Schedule) sharingProblem() (err error) {
 			return fmt.Errorf("customers %d and %d have the id %q; to repeat a confirmation, use a step in then", first, i+1, b.ID)
 		}
 		ids[b.ID] = i + 1
+		if s.SharedAddresses {
+			delete(owners, strings.ToLower(strings.TrimSpace(b.Recipient)))
+		}
 		gets(fmt.Sprint("customer ", i+1), b.Recipient)
 		gets(fmt.Sprint("customer ", i+1), b.Phone)
 	}
@@ -466,6 +480,7 @@ func (s Schedule) system() (system System) {
 		maps.Copy(system.Env, withoutSweeper())
 	}
 	s.withThresholds(&system)
+	s.withConfiguration(&system)
 	return system
 }
 
@@ -477,6 +492,12 @@ func (s Schedule) String() string {
 	}
 	if s.Marketing > 0 {
 		words = append(words, fmt.Sprintf("%d marketing emails", s.Marketing))
+	}
+	if s.Attempts > 0 {
+		words = append(words, fmt.Sprintf("attempts limited to %d", s.Attempts))
+	}
+	if s.SharedAddresses {
+		words = append(words, "shared addresses")
 	}
 	for _, f := range s.Faults {
 		words = append(words, f.String())

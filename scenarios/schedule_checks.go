@@ -60,11 +60,11 @@ func (s Schedule) p95Limit() time.Duration {
 	return s.P95Limit.D()
 }
 
-// deliversEverything reports that the schedule has only tickets, marketing, kills, lost replies and aimed faults.
+// deliversEverything reports that the schedule has only tickets, marketing, kills, lost replies and aimed faults, and all attempts.
 // Anything else can make an email DEAD or EXPIRED, which the other checks judge.
 func (s Schedule) deliversEverything() bool {
 	mayStopEmails := func(f Scheduled) bool {
 		return !f.AtTicket && f.Name != faultReplyLost && !slices.Contains(floodKills(), f.Name)
 	}
-	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !s.HasOwnMessages()
+	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !s.HasOwnMessages() && !s.hasFewAttempts()
 }

@@ -88,6 +88,9 @@ func (s Schedule) WithSeed(seed uint64) Schedule {
 	if s.generated != nil && !s.openEnded() {
 		s.Customers = s.generated.draw(seed)
 		s.generated = nil
+		if s.SharedAddresses {
+			s.ShareAddresses(rng(seed, "schedule", "shared addresses"))
+		}
 	}
 	return s
 }

@@ -114,7 +114,7 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	}
 	var aiming sync.Mutex // so that no aimed kill ends a send that another fault holds
 	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
-		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound, Queue: f.Queue}
+		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D()}
 		if f.AtTicket && f.Name == faultReplyLost {
 			return env.atTicket(f.Name, p.ID)
 		}

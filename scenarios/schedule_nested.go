@@ -170,7 +170,7 @@ func occupied(o faults.Outage) string {
 	switch effect := o.Harm.Effect; {
 	case len(o.Processes) > 0:
 		return o.Processes[0]
-	case o.Harm.Breaks(evidence.Postgres) && (effect == evidence.Stalled || effect == evidence.Cut):
+	case o.Harm.Breaks(evidence.Postgres) && (effect == evidence.Stalled || effect == evidence.Slow || effect == evidence.Cut):
 		return string(evidence.Postgres)
 	case o.Harm.Breaks(evidence.Kafka) && (effect == evidence.Down || effect == evidence.Rejects):
 		return string(evidence.Kafka)

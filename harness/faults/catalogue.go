@@ -465,17 +465,17 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "stalls-at-rcpt", Text: "the mail server never replies to RCPT",
-		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupOutages,
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress, Group: GroupOutages,
 		Make: ruled(script.On(smtp.StageRcpt, script.Hang)),
 	},
 	{
 		Name: "closes-before-dot", Text: "the mail server closes the connection in the middle of emails",
-		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
+		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageBody, script.Drop)),
 	},
 	{
 		Name: "sessions-break", Text: "the mail server resets sessions, rejects at RCPT, DATA or the final dot, responds with garbage, or hangs up after the 250",
-		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupStalls,
+		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress, Group: GroupStalls,
 		Make: oneOf(script.On(smtp.StageData, script.Reset), script.On(smtp.StageStored, script.Reset), script.On(smtp.StageStored, script.Garbage),
 			script.On(smtp.StageRcpt, script.Reply).Code(450), script.On(smtp.StageData, script.Reply).Code(451),
 			script.On(smtp.StageDot, script.Reply).Code(552), script.On(smtp.StageReplied, script.Drop)),
@@ -501,7 +501,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "rejected-550", Text: "the mail server replies to RCPT with 550",
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageRcpt, script.Reply).Code(550)),
 	},
 	{
@@ -511,7 +511,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "account-blocked", Text: "the mail server rejects the emails of all domains with a 554 whose text is not in the table of replies",
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: needsSession | NeedsDuration, Group: GroupInTurn, Make: accountBlocked,
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: needsSession | NeedsDuration | NeedsOwnAddress, Group: GroupInTurn, Make: accountBlocked,
 	},
 	{
 		Name: "refuse-rcpt", Text: "the mail server replies to every RCPT with 451",
@@ -527,24 +527,24 @@ var catalogue = []Kind{
 	},
 	{
 		Name: ThrottleName, Text: "the mail API responds to what exceeds its limit with 429 and Retry-After",
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: NeedsHTTP | needsRule, Group: GroupInputs, Check: "throttle-is-honoured",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: NeedsHTTP | needsRule | NeedsOwnAddress, Group: GroupInputs, Check: "throttle-is-honoured",
 		Make: ruled(script.On(resendapi.StageRequest, script.Rate).Limit(1).For(3 * time.Second)),
 	},
 	{
 		Name: ProviderRate, Text: fmt.Sprintf("the mail server accepts %d emails a second, and responds to the others with 454, as Amazon SES does", SESRate),
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupLimits, Make: limited(ProviderRate),
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration | NeedsOwnAddress, Group: GroupLimits, Make: limited(ProviderRate),
 	},
 	{
 		Name: ProviderRequests, Text: fmt.Sprintf("the mail API accepts %d requests of all kinds a second, and responds to the others with 429, as Resend does", resendapi.DefaultRateLimit),
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: NeedsHTTP | NeedsAttempt | NeedsDuration, Group: GroupInputs, Make: limited(ProviderRequests),
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: NeedsHTTP | NeedsAttempt | NeedsDuration | NeedsOwnAddress, Group: GroupInputs, Make: limited(ProviderRequests),
 	},
 	{
 		Name: ProviderParallel, Text: fmt.Sprintf("the mail server accepts %d emails at a time, and responds to the others with 432, as Office 365 does", AtOnce),
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupLimits, Make: limited(ProviderParallel),
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration | NeedsOwnAddress, Group: GroupLimits, Make: limited(ProviderParallel),
 	},
 	{
 		Name: ProviderQuota, Text: fmt.Sprintf("after %d more emails the daily quota is used up: 550 5.4.5, as at Gmail; it returns when the fault ends", quotaLeft),
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration, Group: GroupLimits, Make: limited(ProviderQuota),
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsDuration | NeedsOwnAddress, Group: GroupLimits, Make: limited(ProviderQuota),
 	},
 	{
 		Name: ProviderConnections, Text: fmt.Sprintf("the mail server grants %d connections, and greets the others with 421", AtOnce),
@@ -664,8 +664,8 @@ var catalogue = []Kind{
 		Make: stalls(ev.Postgres, false),
 	},
 	{
-		Name: "postgres-unreachable", Text: "nothing passes between the system and Postgres; then the connections end",
-		Harm: ev.Breaking(ev.Stalled, ev.Postgres), Used: InSchedules, Needs: NeedsDuration, Group: GroupStalls, Make: stalls(ev.Postgres, true),
+		Name: "postgres-unreachable", Text: "nothing passes between the system and Postgres, and then the connections end; with a delay, its responses are only late",
+		Harm: ev.Breaking(ev.Stalled, ev.Postgres), Used: InSchedules, Needs: NeedsDuration | NeedsDelay, Group: GroupStalls, Make: stalls(ev.Postgres, true),
 	},
 	{
 		Name: "postgres-refuses", Text: "all connections to Postgres are reset, and new ones are refused",
@@ -755,8 +755,8 @@ var catalogue = []Kind{
 		},
 	},
 	{
-		Name: "kafka-unreachable", Text: "nothing passes between the system and Kafka; then the connections end",
-		Harm: ev.Breaking(ev.Stalled, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupStalls, Make: stalls(ev.Kafka, true),
+		Name: "kafka-unreachable", Text: "nothing passes between the system and Kafka, and then the connections end; with a delay, its responses are only late",
+		Harm: ev.Breaking(ev.Stalled, ev.Kafka), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration | NeedsDelay, Group: GroupStalls, Make: stalls(ev.Kafka, true),
 	},
 	{
 		Name: "kafka-partition-down", Text: "one partition has too few replicas, so clients keep its events and try again; the others work",
@@ -828,8 +828,8 @@ var catalogue = []Kind{
 		Make: func(s Site, p Params) Outage { return PublishersBlocked(s.cluster(), p.Lasts) },
 	},
 	{
-		Name: "rabbitmq-unreachable", Text: "nothing passes between the system and RabbitMQ; then the connections end",
-		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration, Group: GroupBroker, Make: stalls(ev.RabbitMQ, true),
+		Name: "rabbitmq-unreachable", Text: "nothing passes between the system and RabbitMQ, and then the connections end; with a delay, its responses are only late",
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InSchedules, Needs: NeedsPipeline | NeedsDuration | NeedsDelay, Group: GroupBroker, Make: stalls(ev.RabbitMQ, true),
 	},
 	{
 		Name: "rabbitmq-stalled", Text: "nothing passes between the system and RabbitMQ, for longer than a confirm may take; then all of it does",

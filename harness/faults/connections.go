@@ -62,6 +62,16 @@ func Stalled(server string, p *proxy.Proxy, lasts time.Duration, cut bool) Outag
 	return stalledBy(func() { p.Stall(true) }, server, p, lasts, cut)
 }
 
+// slowed delays each answer of server for lasts. No connection ends.
+func slowed(server string, p *proxy.Proxy, lasts, delay time.Duration) Outage {
+	return Outage{Target: "connections to " + server, Inject: func(ctx context.Context) (Witness, error) {
+		slowness := p.Slow(delay)
+		defer slowness.End()
+		err := For(lasts)(ctx)
+		return counted(slowness.Delayed(), fmt.Sprintf("responses of %s came %.1f s late", server, delay.Seconds())), err
+	}}
+}
+
 func postgresRefuses(s Site, p Params) Outage {
 	return Outage{Target: "connections to Postgres", Inject: func(ctx context.Context) (Witness, error) {
 		s.Proxies.Postgres.Refuse(true)

@@ -87,6 +87,11 @@ const (
 	NeedsSweeper Needs = 1 << 17
 	// NeedsOneSender: it stops the only member of the bridge's group.
 	NeedsOneSender Needs = 1 << 18
+	// NeedsOwnAddress: the checks attribute its replies by the recipient, so no two customers may share one. Either
+	// the reply comes before the email's key, or it is about the account, and the sender counts those by address.
+	NeedsOwnAddress Needs = 1 << 19
+	// NeedsDelay: it uses [Params.Delay].
+	NeedsDelay Needs = 1 << 20
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -140,6 +145,8 @@ type Params struct {
 	Patience time.Duration
 	// Queue is the one that a fault of a single queue stops; "" means the ticket queue.
 	Queue string
+	// Delay makes a link slow instead of cutting it: each answer is this late.
+	Delay time.Duration
 }
 
 func (p Params) meanwhile() func(context.Context) error {
@@ -153,6 +160,9 @@ func (p Params) meanwhile() func(context.Context) error {
 func (k Kind) Outage(site Site, p Params) Outage {
 	o := k.Make(site, p)
 	o.Title, o.Harm = k.Name, k.Harm
+	if p.Delay > 0 {
+		o.Harm.Effect = evidence.Slow
+	}
 	return o
 }
 

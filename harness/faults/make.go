@@ -71,7 +71,12 @@ func domainStalls(s Site, p Params) Outage {
 }
 
 func stalls(server evidence.Server, cut bool) maker {
-	return func(s Site, p Params) Outage { return Stalled(string(server), s.Proxies.To(server), p.Lasts, cut) }
+	return func(s Site, p Params) Outage {
+		if p.Delay > 0 {
+			return slowed(string(server), s.Proxies.To(server), p.Lasts, p.Delay)
+		}
+		return Stalled(string(server), s.Proxies.To(server), p.Lasts, cut)
+	}
 }
 
 func resets(server evidence.Server, rounds int, pause time.Duration) maker {

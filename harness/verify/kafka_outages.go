@@ -28,8 +28,8 @@ func silencesKafka(h evidence.Harm) bool {
 // MayHideKafka reports a harm that notifyd may take for an outage of Kafka. A process that was paused cannot
 // know what it has missed.
 func MayHideKafka(h evidence.Harm) bool {
-	refuses := h.Breaks(serverTopic) && h.Effect == evidence.Down
-	return silencesKafka(h) || refuses || h.Effect == evidence.Paused
+	refusesOrLags := h.Breaks(serverTopic) && (h.Effect == evidence.Down || h.Effect == evidence.Slow)
+	return silencesKafka(h) || refusesOrLags || h.Effect == evidence.Paused
 }
 
 // heldForKafka returns when scheduled messages may wait for Kafka and the relay. After an outage, a process that

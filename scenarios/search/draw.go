@@ -113,6 +113,7 @@ func (p *Plan) Next() scenarios.Schedule {
 		return s
 	}).Example(int(p.Seed)) //nolint:gosec // any number is a seed
 	s.Seed = p.Seed
+	p.drawConfiguration(&s)
 	for _, f := range met {
 		p.Planned.visit(f.fault, f.state)
 	}

@@ -83,6 +83,7 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 	if s.Login {
 		with(func(c *scenarios.Schedule) { c.Login = false })
 	}
+	all = append(all, plainerConfigurations(s)...)
 	customers := func(keep []scenarios.Booking) {
 		if len(keep) > 0 && len(keep) < len(s.Customers) {
 			with(func(c *scenarios.Schedule) { c.Customers = keep })

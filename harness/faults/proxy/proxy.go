@@ -60,6 +60,8 @@ type Proxy struct {
 	// Both kinds of [Proxy.BreakEach] may be in place: that of steps, and that of answers.
 	cutting, losing atomic.Pointer[eachStep]
 
+	slowness atomic.Pointer[Slowness]
+
 	all sync.WaitGroup
 }
 
@@ -114,7 +116,8 @@ func (p *Proxy) serve(client net.Conn, addr string) {
 		wire.Reset(client) // as the server itself would
 		return
 	}
-	s := &session{proxy: p, client: client, server: server, gone: make(chan struct{})}
+	gone := make(chan struct{})
+	s := &session{proxy: p, client: client, server: slowable{server, p, gone}, gone: gone}
 	defer s.cut()
 	p.mu.Lock()
 	if p.closed {

@@ -1,0 +1,118 @@
+package search
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/faults"
+	"mailproof/harness/verify"
+	"mailproof/reports"
+	"mailproof/scenarios"
+)
+
+// groupsOf returns the schedules of a seed in the order of groups.
+func groupsOf(t *testing.T, seed uint64) []scenarios.Schedule {
+	t.Helper()
+	plan := Plan{Seed: seed, Planned: Coverage{}}
+	all := make([]scenarios.Schedule, len(groups))
+	for _, i := range groupOrder(seed) {
+		all[i] = plan.Next()
+		_, err := all[i].Scenario("schedule")
+		require.NoError(t, err)
+	}
+	return all
+}
+
+func TestEverySeedGivesEachStratumEveryValue(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		seen := map[stratum][]string{}
+		for i, s := range groupsOf(t, seed) {
+			values := []string{fmt.Sprint("attempts ", s.Attempts)}
+			for _, setting := range scenarios.Settings(false) {
+				values = append(values, fmt.Sprint(setting.Name, " ", slices.Contains(s.Settings, setting.Name)))
+			}
+			seen[groups[i].stratum()] = append(seen[groups[i].stratum()], values...)
+		}
+		want := []string{"attempts 1", "attempts 2", "attempts 3", "attempts 4"}
+		for _, setting := range scenarios.Settings(false) {
+			if setting.Name != scenarios.MarketingAtLeastOnce {
+				want = append(want, setting.Name+" true", setting.Name+" false")
+			}
+		}
+		require.Len(t, seen, 5)
+		for stratum, values := range seen {
+			require.Subset(t, values, want, "seed %d, stratum %d", seed, stratum)
+		}
+	}
+}
+
+func TestEverySeedHasBothSidesOfEachChoice(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		var seen []string
+		for _, s := range groupsOf(t, seed) {
+			addresses := map[string]bool{}
+			for _, b := range s.Customers {
+				addresses[b.Recipient] = true
+			}
+			seen = append(seen, fmt.Sprint("shared ", len(addresses) < len(s.Customers)))
+			if s.Marketing > 0 {
+				seen = append(seen, fmt.Sprint("marketing again ", slices.Contains(s.Settings, scenarios.MarketingAtLeastOnce)))
+			}
+			for _, f := range s.Faults {
+				seen = append(seen, fmt.Sprint(f.Name, " slow ", f.Delay > 0))
+			}
+		}
+		for _, choice := range []string{"shared", "marketing again", "postgres-unreachable slow", "kafka-unreachable slow", "rabbitmq-unreachable slow"} {
+			require.Subset(t, seen, []string{choice + " true", choice + " false"}, "seed %d", seed)
+		}
+	}
+}
+
+func TestEachGroupGetsEveryNumberOfAttemptsThatItsFaultsAllow(t *testing.T) {
+	t.Parallel()
+	seen := make([][]int, len(groups))
+	for seed := range uint64(40) {
+		for i, s := range groupsOf(t, seed) {
+			seen[i] = append(seen[i], s.Attempts)
+		}
+	}
+	for i, g := range groups {
+		switch {
+		case g.faults == faults.GroupSweeper: // it loses the messages of retries
+			require.NotContains(t, seen[i], 1)
+		case g != otherQueues:
+			require.Subset(t, seen[i], []int{1, 2, 3, 4}, "group %d", i+1)
+		}
+	}
+	require.Equal(t, 4, leastAttempts(scenarios.Schedule{Faults: []scenarios.Scheduled{{Name: queueStopped, Queue: "q.notify.retry.4s"}}}))
+}
+
+func TestShrinkingKeepsOnlyTheConfigurationThatMatters(t *testing.T) {
+	t.Parallel()
+	lost := found(verify.Fail, "nothing-lost")
+	search := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (reports.Scenario, error) {
+		_, err := s.Scenario("schedule")
+		if slices.Contains(s.Settings, "stated-rate") && len(s.Faults) > 0 {
+			return lost, err
+		}
+		return reports.Scenario{Verdict: verify.Pass}, err
+	}}
+	first := scenarios.Schedule{
+		Variant: "at-least-once", Attempts: 1, SharedAddresses: true, Settings: []string{"debug-log", "stated-rate"},
+		Customers: []scenarios.Booking{{ID: "a", Recipient: "anna@customers.test"}, {ID: "b", Recipient: "anna@customers.test"}},
+		Faults:    []scenarios.Scheduled{{Name: "kafka-unreachable", Delay: scenarios.Duration(time.Second)}},
+	}
+	last, err := search.Shrink(t.Context(), &Found{Result: lost, Schedule: first}, time.Hour, func(string) {})
+	require.NoError(t, err)
+	require.Equal(t, []string{"stated-rate"}, last.Schedule.Settings)
+	require.Zero(t, last.Schedule.Attempts)
+	require.False(t, last.Schedule.SharedAddresses)
+	require.Zero(t, last.Schedule.Faults[0].Delay)
+}
