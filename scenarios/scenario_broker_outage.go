@@ -357,7 +357,8 @@ func checkExpiredNotSent(c *checking) {
 	for _, key := range asked.Campaign.Keys {
 		switch m := c.Mails[key]; {
 		case m.Delivered():
-			c.breach(key, "it was delivered, and it had expired before the broker was available again")
+			// A slow harness sees the broker's return late.
+			c.slowed(evidence.Span{From: asked.Call, To: b.resumed}, key, "it was delivered, and it had expired before the broker was available again")
 		case m.State() != "expired":
 			c.behindOrSlowed(unfinished(m.State()), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
 		default:

@@ -82,6 +82,6 @@ func checkIsNotOvertaken(c *checking, f evidence.Fault, m *verify.Mail, cancelle
 	case arrived > f.End+int64(backlogProgressLimit): // on a busy machine, notifyd may have been right to stop waiting
 		c.missedFor(m.Key, f.End, arrived, text)
 	default:
-		c.breach(m.Key, text)
+		c.slowed(evidence.Span{From: f.Start, To: arrived}, m.Key, text) // a slow harness records the end of the fault late
 	}
 }

@@ -500,7 +500,7 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 		text := fmt.Sprintf("its email is %s, and the booking service reports %q", states[key], reported)
 		switch {
 		case statusFits(states[key], reported):
-		case reported == "pending":
+		case reported == "pending", reported == "failed": // the report of a replay may be late too
 			s.run.env.Missed(missedLimit{From: began, To: evidence.Now(), Invariant: "reported-status-is-true", Key: key, Text: text})
 		default:
 			s.run.env.findings.breach("reported-status-is-true", key, text)

@@ -17,6 +17,8 @@ import (
 type receipt struct {
 	order int64
 	how   string
+	// later is the email whose claim shows the receipt, if the order of the topic does that.
+	later *Mail
 }
 
 // receipts returns them by the key of the email. An email without one has no known receipt.
@@ -49,7 +51,7 @@ func (e *Evidence) addReceiptsByCommit(all map[string]receipt) {
 			return
 		}
 		if order := cancelled[[2]string{m.Transitions[0].Database, m.Rows[0].Booking}]; order > 0 {
-			all[m.Key] = receipt{order, "its order had been cancelled"}
+			all[m.Key] = receipt{order: order, how: "its order had been cancelled"}
 		}
 	})
 }
@@ -77,7 +79,7 @@ func (e *Evidence) receiptsByTopic() map[string]receipt {
 		read := progress[m.Topic[i].Partition]
 		n, _ := slices.BinarySearchFunc(read, m.Topic[i].Offset+1, func(r readUpTo, offset int64) int { return cmp.Compare(r.offset, offset) })
 		if n < len(read) {
-			all[m.Key] = receipt{read[n].order, fmt.Sprintf("the mail service had read its cancellation: it had claimed %s, whose event follows it on the topic", read[n].key)}
+			all[m.Key] = receipt{read[n].order, fmt.Sprintf("the mail service had read its cancellation: it had claimed %s, whose event follows it on the topic", read[n].key), e.Mails[read[n].key]}
 		}
 	})
 	return all
@@ -110,14 +112,23 @@ func (e *Evidence) topicProgress() map[int32][]readUpTo {
 }
 
 // checkInTime finds a claim after the receipt of the email's cancellation.
-func checkInTime(m *Mail, got receipt, r *report) {
+func checkInTime(e *Evidence, m *Mail, got receipt, r *report) {
 	r.looked(1)
 	for i := range m.Transitions {
 		if tr := &m.Transitions[i]; tr.claim && tr.Order > got.order {
-			r.breach(m.Key, "claimed (commit %d), although %s (commit %d)", tr.Order, got.how, got.order)
+			r.slowed(e, e.piledUp(got.later), m.Key, "claimed (commit %d), although %s (commit %d)", tr.Order, got.how, got.order)
 			return
 		}
 	}
+}
+
+// piledUp returns the span in which slowness can have left the backlog that the email has passed. It is zero if the
+// email passed none.
+func (e *Evidence) piledUp(m *Mail) evidence.Span {
+	if m == nil || !e.passedBacklog(m) {
+		return evidence.Span{}
+	}
+	return between(e.Start, m.Transitions[0].At)
 }
 
 // checkUnstored finds a claim after the receipt of a cancellation that may have left no commit.

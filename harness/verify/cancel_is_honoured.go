@@ -20,7 +20,7 @@ var cancelIsHonoured = rule{
 		receipts := e.receipts()
 		e.mails(func(m *Mail) {
 			if got, ok := receipts[m.Key]; ok {
-				checkInTime(m, got, r)
+				checkInTime(e, m, got, r)
 			}
 			for i := range m.Transitions {
 				checkAfterCancel(e, m, &m.Transitions[i], r)

@@ -33,7 +33,7 @@ func (e *Evidence) findSentAfterCancel(r *report) {
 	receipts := e.receipts()
 	e.mails(func(m *Mail) {
 		if got, ok := receipts[m.Key]; ok {
-			checkInTime(m, got, r)
+			checkInTime(e, m, got, r)
 		}
 		for i := range m.Transitions {
 			if tr := &m.Transitions[i]; tr.claim {
