@@ -114,13 +114,14 @@ func leastAttempts(s scenarios.Schedule) int {
 	return least
 }
 
-// hasSetting is true for every second schedule. [opening] allows no duplicate, of marketing either.
+// hasSetting is true for one schedule in four, so that most still test the default. [opening] allows no duplicate,
+// of marketing either.
 func (d dealer) hasSetting(name string) bool {
 	if name != scenarios.MarketingAtLeastOnce {
-		return d.deal(name, 2, sameStratum) == 0
+		return d.deal(name, 4, sameStratum) == 0
 	}
 	isOpening := d.isGroup() && groups[d.index] == opening
-	return !isOpening && d.deal(name, 2, sameMarketing) == 0
+	return !isOpening && d.deal(name, 4, sameMarketing) == 0
 }
 
 // Behind a slow link, one request or a whole transaction may outlast a drawn timer, while others succeed.
