@@ -37,6 +37,16 @@ func consumedUpTo(offset int64) func(w *world) {
 	return func(w *world) { w.final.Committed = map[int32]int64{0: offset} }
 }
 
+func exits(detail string, events ...string) func(m *mail) {
+	return func(m *mail) {
+		w := m.delivered().w
+		for _, event := range append(events, "exited") {
+			w.process("notifyd-1", event)
+		}
+		w.records[len(w.records)-1].Process.Detail = detail
+	}
+}
+
 var slowSymptoms = map[string]symptom{
 	"its event waits in Kafka": {"nothing-lost", "at-most-once", published, consumedUpTo(1)},
 	"its row waits":            {"nothing-lost", "at-most-once", func(m *mail) { m.confirmed() }, nil},
@@ -55,6 +65,7 @@ var slowSymptoms = map[string]symptom{
 	"an event is published again": {"repeats-explained", "at-most-once", func(m *mail) { m.delivered().topic = 2 }, func(w *world) {
 		w.final.Topic[2].Producer = ""
 	}},
+	"a service exits late": {"no-crash", "at-most-once", exits("exit status 1", "terminated"), nil},
 	"a duplicate after an expired lease": {"duplicates-explained", "at-least-once", func(m *mail) {
 		m.confirmed().claimed(worker).try().after(simLease + time.Second).claimed("notifyd-2.w1").try().sent()
 	}, nil},
@@ -105,6 +116,7 @@ func TestNoMachineExcusesWhatSlownessCannotExplain(t *testing.T) {
 		"a high count": {"counters-are-true", "at-most-once", func(m *mail) { m.delivered() }, func(w *world) {
 			w.final.Counters[`claims_total{answer="won"}`]++
 		}},
+		"a service exits unasked": {"no-crash", "at-most-once", exits("exit status 1"), nil},
 		"a panic": {"no-crash", "at-most-once", func(m *mail) { m.delivered() }, func(w *world) {
 			w.final.Logs[0].Panics = []string{"panic: boom"}
 		}},
@@ -113,6 +125,33 @@ func TestNoMachineExcusesWhatSlownessCannotExplain(t *testing.T) {
 			res := s.evaluate(newWorld(s.policy, "plain"), machine.Machine)
 			require.Equal(t, verify.Fail, verdictOf(res, s.check), "%s, %s: %s", story, name, explain(res))
 		}
+	}
+}
+
+// The last ticket passes the events ahead of it, among them the cancellation of an email that is then tried again.
+func TestABacklogThatPiledUpExplainsAPassedCancellation(t *testing.T) {
+	t.Parallel()
+	for backlog, want := range map[int]verify.Verdict{10: verify.Fail, 600: verify.Invalid} {
+		w := newWorld("at-most-once", "plain")
+		m := w.mail("first").confirmed().claimed(worker).try(refuse("451 later"))
+		m.op("cancel", evidence.OpOK)
+		var ahead []*mail
+		for i := range backlog {
+			one := w.mail(simName(i))
+			one.op("confirm", evidence.OpOK)
+			ahead = append(ahead, one.relayed())
+		}
+		w.mail("last").delivered()
+		m.failed().claimed(worker).try().sent()
+		for _, one := range ahead {
+			one.arrives().claimed(worker).try().sent()
+		}
+		w.on(machines["stalled"].Machine).rest()
+		for i := range w.final.Topic {
+			w.final.Topic[i].Offset *= 2
+		}
+		w.final.Topic = append(w.final.Topic, evidence.TopicRecord{Offset: 1, Key: m.key, Booking: m.booking, Type: "BookingCancelled"})
+		require.Equal(t, want, verdictOf(w.evaluate(), "cancel-is-honoured"), backlog)
 	}
 }
 
