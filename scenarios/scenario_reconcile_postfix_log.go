@@ -26,7 +26,7 @@ func drawReconcilePostfixLog(v Variant, seed uint64) *Schedule {
 		generated: &generatedCustomers{Count: 400, PerSecond: 16},
 		Faults: []Scheduled{
 			{Name: faultReplyLost, Share: 0.2, Lasts: 20 * second},
-			// The log has the Message-ID of the first of these two emails, and not that of the second.
+			// The log has the Message-IDs of these two emails, which the mail server does not store.
 			{Name: faultKilledBeforeStoring, AtTicket: true, After: 2 * second},
 			{Name: faultKilledBeforeStoring, AtTicket: true, After: 6 * second},
 			{Name: faultKilledAfterStoring, AtTicket: true, After: 10 * second},

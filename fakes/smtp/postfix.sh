@@ -1,6 +1,6 @@
 #!/bin/bash
 # Compares the fake's replies with those of Debian's Postfix, and records them in testdata/postfix.txt.
-# It does the same for the log that the harness writes in Postfix's place: see scenarios/internal/maillog.
+# It does the same for the log that the harness writes in Postfix's place, and for the moment of each line: see scenarios/internal/maillog.
 # Postfix is unpacked, not installed. It discards all mail, has only a loopback interface, and ends with the test.
 # Arguments go to the test, such as -rapid.checks=100000.
 set -euo pipefail

@@ -176,6 +176,9 @@ type Options struct {
 	// OnLine, if set, gets the dialogue of each connection, with the Session of its rows. Calls may overlap. The
 	// connection waits for each call.
 	OnLine func(session int64, line ledger.Line)
+	// OnContent, if set, gets each piece of an email as it is read, also of one that never ends. It is called like
+	// OnLine, and must neither change nor keep the piece.
+	OnContent func(session int64, piece []byte)
 	// OnAttempt, if set, gets each row of an email when its final dot was read, and again when it reaches
 	// [StageStored]. Both come before the rules of that stage. It is called like OnLine.
 	OnAttempt func(Attempt)

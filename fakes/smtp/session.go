@@ -436,6 +436,9 @@ func (s *session) body(t *tx, r io.Reader) (sum string, size int64, err error) {
 		n, err := r.Read(*b)
 		h.Write((*b)[:n])
 		t.spool.write((*b)[:n])
+		if onContent := s.c.srv.opt.OnContent; onContent != nil && n > 0 {
+			onContent(s.c.id, (*b)[:n])
+		}
 		// After a piece for which there was no room, no further one is kept.
 		if room := max(s.c.srv.opt.KeepBody, headLimit) - len(t.head); room > 0 && int64(len(t.head)) == size {
 			t.head = s.c.srv.mails.grow(t.head, (*b)[:min(room, n)])

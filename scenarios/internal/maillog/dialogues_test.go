@@ -61,6 +61,10 @@ var commands = map[string]string{
 	"body":    header + "text\r\n.",
 	"unheard": header + "text\r\n.",
 	"half":    header + "text",
+	"3kB":     header + strings.Repeat("text\r\n", 500) + "text",
+	"2kB":     strings.Repeat("text\r\n", 333) + "text",
+	"subject": "Subject: ticket",
+	"dot":     ".",
 }
 
 // play leaves the connection open.
@@ -72,13 +76,22 @@ func play(t *testing.T, addr, dialogue string) *textproto.Conn {
 	_, _, err = conn.ReadResponse(220)
 	require.NoError(t, err)
 	for word := range strings.FieldsSeq(dialogue) {
-		require.NoError(t, conn.PrintfLine("%s", cmp.Or(commands[word], word)))
-		if word != "half" && word != "unheard" {
-			_, _, err := conn.ReadResponse(0)
-			require.NoError(t, err, "%s in %q", word, dialogue)
-		}
+		say(t, conn, word)
 	}
 	return conn
+}
+
+// unfinished are the words that leave an email without its final dot.
+var unfinished = []string{"half", "3kB", "2kB", "subject"}
+
+// say awaits the reply, if the word gets one.
+func say(t *testing.T, conn *textproto.Conn, word string) {
+	t.Helper()
+	require.NoError(t, conn.PrintfLine("%s", cmp.Or(commands[word], word)))
+	if word != "unheard" && !slices.Contains(unfinished, word) {
+		_, _, err := conn.ReadResponse(0)
+		require.NoError(t, err, word)
+	}
 }
 
 func startFake(t *testing.T, rules ...smtp.Rule) (*smtp.Server, *Log) {

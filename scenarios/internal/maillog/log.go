@@ -3,12 +3,13 @@
 // An email that the fake has stored is one that Postfix has queued, whatever the reply was. The log is as
 // awkward as the real one:
 //
-//   - An aborted transaction may have a Message-ID, even after its disconnect.
+//   - A transaction that is still open may have a Message-ID, and an aborted one may get it after its disconnect.
 //   - The lines of qmgr may come later than the sender's first retry.
 //   - Process ids and queue ids are used again.
 //
 // It drops no line, and knows neither BDAT nor several recipients of one email, which the services do not use.
-// "make postfix" compares it with the real log. It must share no code with the reader that it tests.
+// "make postfix" compares its lines, and the moment of each, with the real log. It must share no code with the reader
+// that it tests.
 package maillog
 
 import (
@@ -42,21 +43,25 @@ type Log struct {
 	incoming []*transaction // that wait for qmgr, the oldest first
 	freeID   string         // the queue id that was removed last, unless it is in use again
 
-	transactions, queued, aborted int // so far
+	transactions, queued int // so far
 }
 
 // transaction is an email from its first accepted recipient on.
 type transaction struct {
-	queueID  string
-	inData   bool            // the client has got its 354
-	email    *ledger.Attempt // nil before the final dot
-	queuedAt time.Time
+	queueID      string
+	inData       bool            // the client has got its 354
+	size         int             // of the content so far
+	content      []byte          // so far; nil once the Message-ID is logged
+	hasMessageID bool            // in the log
+	email        *ledger.Attempt // nil before the final dot
+	queuedAt     time.Time
 }
 
 // Attach returns the log of the server that is started with these options.
 func Attach(opt *smtp.Options) *Log {
 	l := &Log{sessions: map[int64]*session{}}
 	opt.OnLine = l.onLine
+	opt.OnContent = l.onContent
 	opt.OnAttempt = l.onAttempt
 	opt.QueueID = l.queueID
 	return l
@@ -93,6 +98,14 @@ func (l *Log) onLine(id int64, line ledger.Line) {
 	}
 }
 
+func (l *Log) onContent(id int64, piece []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.sessions[id]; s != nil && s.open != nil {
+		s.read(piece)
+	}
+}
+
 func (l *Log) onAttempt(a ledger.Attempt) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,6 +114,7 @@ func (l *Log) onAttempt(a ledger.Attempt) {
 		return
 	}
 	s.open.email = &a
+	s.logMessageID(s.open.content) // at the final dot, smtpd passes the rest on
 	if a.Stored {
 		l.enqueue(s.endOfMessage(true))
 	}

@@ -14,9 +14,9 @@ import (
 	"mailproof/internal/testwait"
 )
 
-func recordedLines(t *testing.T) string {
+func recordedLines(t *testing.T, path string) string {
 	t.Helper()
-	file, err := os.ReadFile(recorded)
+	file, err := os.ReadFile(path)
 	require.NoError(t, err)
 	_, lines, _ := strings.Cut(string(file), "\n")
 	return lines
@@ -25,7 +25,7 @@ func recordedLines(t *testing.T) string {
 func TestTheLinesAreThoseRecordedFromPostfix(t *testing.T) {
 	t.Parallel()
 	server, log := startFake(t)
-	require.Equal(t, recordedLines(t), transcript(t, server.Addr(), log.takeAll))
+	require.Equal(t, recordedLines(t, recorded), transcript(t, server.Addr(), log.takeAll))
 }
 
 func TestAFaultLooksLikeALostConnectionAtPostfix(t *testing.T) {
@@ -49,7 +49,7 @@ func TestAFaultLooksLikeALostConnectionAtPostfix(t *testing.T) {
 			server.Release(server.Holds()[0].ID)
 		}
 		lines := normalize(awaitSession(t, log.takeAll))
-		require.Contains(t, recordedLines(t), `"ehlo mail rcpt DATA `+c.atPostfix+"\"\n"+lines+"\n", name)
+		require.Contains(t, recordedLines(t, recorded), `"ehlo mail rcpt DATA `+c.atPostfix+"\"\n"+lines+"\n", name)
 	}
 }
 
@@ -66,14 +66,19 @@ func TestAnOpenTransactionIsLoggedUnderItsOwnProcess(t *testing.T) {
 	require.Contains(t, string(log.takeAll()), "smtpd[1000]: connect")
 }
 
-func TestSomeAbortedEmailsHaveAMessageID(t *testing.T) {
+func TestAnEmailThatWaitsAtItsDotHasItsMessageIDAndNoEnd(t *testing.T) {
 	t.Parallel()
-	server, log := startFake(t, smtp.On(smtp.StageDot, smtp.Drop).Rule())
+	server, log := startFake(t, smtp.Rule{Action: smtp.Action{Kind: smtp.HoldUntilReleased, Stage: smtp.StageDot, OnRelease: script.DiscardOnRelease}})
 	events := regexp.MustCompile(`disconnect|message-id|qmgr`)
-	for _, want := range [][]string{{"disconnect", "message-id"}, {"disconnect"}, {"message-id", "disconnect"}} {
-		play(t, server.Addr(), "ehlo mail rcpt DATA unheard")
-		require.Equal(t, want, events.FindAllString(awaitSession(t, log.takeAll), -1))
-	}
+	require.NoError(t, play(t, server.Addr(), "ehlo mail rcpt DATA unheard").Close())
+	testwait.Until(t, func() bool {
+		holds := server.Holds()
+		return len(holds) == 1 && holds[0].PeerGone
+	}, "the server sees that the client is gone")
+	require.Equal(t, []string{"message-id"}, events.FindAllString(string(log.takeAll()), -1))
+
+	server.Release(server.Holds()[0].ID)
+	require.Equal(t, []string{"disconnect"}, events.FindAllString(awaitSession(t, log.takeAll), -1))
 }
 
 func TestQmgrIsLateAndQueueIDsAreUsedAgain(t *testing.T) {

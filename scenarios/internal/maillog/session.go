@@ -2,6 +2,7 @@ package maillog
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,8 @@ import (
 const (
 	client       = "unknown[127.0.0.1]"
 	endOfMessage = "END-OF-MESSAGE"
+	// bufferSize is how much content smtpd collects before it passes it to cleanup: 4 KiB, less its own records.
+	bufferSize = 4000
 )
 
 // verbs are in the order in which a disconnect lists their counts.
@@ -144,17 +147,37 @@ func (s *session) notQueued(reply string, ok bool) {
 // endOfMessage ends the open transaction at its final dot, and returns it.
 func (s *session) endOfMessage(ok bool) *transaction {
 	t := s.open
-	s.logMessageID()
+	s.logMessageID(t.content)
 	s.count(ok)
 	s.where = endOfMessage
 	s.reset()
 	return t
 }
 
-func (s *session) logMessageID() {
-	if t := s.open; t.email != nil {
-		s.log.printf(s.cleanup, "%s: message-id=%s", t.queueID, t.email.MessageID)
+// read takes a piece of the open transaction's content.
+func (s *session) read(piece []byte) {
+	t := s.open
+	t.size += len(piece)
+	if t.hasMessageID {
+		return
 	}
+	t.content = append(t.content, piece...)
+	s.logMessageID(t.content[:t.size-t.size%bufferSize])
+}
+
+// messageIDField needs the start of the next line, which shows that the field is not continued.
+var messageIDField = regexp.MustCompile(`(?im)^Message-ID:\s*(\S+)\s*\n[^ \t]`)
+
+// logMessageID is what cleanup does with the content that smtpd has passed to it.
+func (s *session) logMessageID(passed []byte) {
+	field := messageIDField.FindSubmatch(passed)
+	if field == nil {
+		return
+	}
+	t := s.open
+	s.log.printf(s.cleanup, "%s: message-id=%s", t.queueID, field[1])
+	t.hasMessageID = true
+	t.content = nil
 }
 
 func (s *session) disconnect() {
@@ -168,30 +191,13 @@ func (s *session) disconnect() {
 	s.logCounts()
 }
 
-// abort ends a session within an email. One that the fake has read to its dot and then thrown away is one whose
-// dot never reached Postfix. Such emails take turns: the Message-ID comes last, never, or first.
+// abort ends a session within an email. smtpd then passes on what it has collected. An email that the fake has read
+// to its dot and then thrown away looks like a large one whose dot never reached Postfix.
 func (s *session) abort() {
-	const (
-		last = iota
-		_    // never
-		first
-		turns
-	)
-	turn := s.log.aborted % turns
-	var size int64
-	if s.open.email != nil {
-		s.log.aborted++
-		size = s.open.email.Size
-	}
-	if turn == first {
-		s.logMessageID()
-	}
 	s.count(false)
-	s.printf("lost connection after DATA (%d bytes) from %s", size, client)
+	s.printf("lost connection after DATA (%d bytes) from %s", s.open.size, client)
 	s.logCounts()
-	if turn == last {
-		s.logMessageID()
-	}
+	s.logMessageID(s.open.content)
 }
 
 func (s *session) logCounts() {
