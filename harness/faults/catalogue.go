@@ -469,6 +469,11 @@ var catalogue = []Kind{
 		Make: ruled(script.On(smtp.StageRcpt, script.Hang)),
 	},
 	{
+		Name: "stalls-at-dot", Text: "the mail server leaves transactions open for 4 s at the final dot, and then drops the emails whose sender has given up",
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
+		Make: ruled(script.On(smtp.StageDot, script.HoldUntilReleased).For(4 * time.Second).Discard()),
+	},
+	{
 		Name: "closes-before-dot", Text: "the mail server closes the connection in the middle of emails",
 		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageBody, script.Drop)),
