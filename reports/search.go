@@ -35,6 +35,8 @@ type Search struct {
 	Coverage string `json:"coverage,omitempty"`
 	// Code is nil unless the services were built with counters.
 	Code *Code `json:"code,omitempty"`
+	// Runs are those of the schedules, in the order in which they ended. Runs up to 2f55f719 have none.
+	Runs []SearchRun `json:"runs,omitempty"`
 	// Repeated are the schedules that ran again alone.
 	Repeated []Repeated `json:"repeated,omitempty"`
 	// Story tells of the schedule that failed, and Command runs it again.
@@ -51,6 +53,37 @@ func (s *Search) EvidenceDir() string {
 		return ""
 	}
 	return path.Join(s.Dir, s.Evidence)
+}
+
+// The values of [SearchRun.Target].
+const (
+	OnPipeline = "the pipeline"
+	OnMonolith = "monolithd"
+)
+
+// SearchRun is one run of a schedule.
+type SearchRun struct {
+	Schedule  string         `json:"schedule"`
+	Target    string         `json:"target"`
+	Variant   string         `json:"variant"`
+	LogReader bool           `json:"log_reader"`
+	Faults    []string       `json:"faults"`
+	Verdict   verify.Verdict `json:"verdict"`
+}
+
+// targets says how many runs each target had, if monolithd had any.
+func (s *Search) targets() []string {
+	runs := map[string]int{}
+	for _, r := range s.Runs {
+		runs[r.Target]++
+	}
+	switch {
+	case runs[OnMonolith] == 0:
+		return nil
+	case runs[OnPipeline] == 0:
+		return []string{"all ran on monolithd"}
+	}
+	return []string{fmt.Sprintf("%d ran on the pipeline and %d on monolithd", runs[OnPipeline], runs[OnMonolith])}
 }
 
 // Repeated is a schedule that had no verdict at first.
@@ -84,6 +117,10 @@ func (s *Search) Add(next *Search, dir string) {
 	s.Tried = union(s.Tried, next.Tried)
 	s.NotTried = slices.DeleteFunc(union(s.NotTried, next.NotTried), func(name string) bool { return slices.Contains(s.Tried, name) })
 	s.Coverage += "\n" + dir + "\n" + next.Coverage
+	for _, r := range next.Runs {
+		r.Schedule = dir + "/" + r.Schedule
+		s.Runs = append(s.Runs, r)
+	}
 	for _, r := range next.Repeated {
 		r.Schedule = dir + "/" + r.Schedule
 		s.Repeated = append(s.Repeated, r)
@@ -103,6 +140,7 @@ func (s *Search) Line() string {
 		fmt.Sprintf("%s with %s and %s", quantity(s.Schedules, "schedule", "schedules"), messages(s.Emails, s.Outcomes), quantity(s.Faults, "fault", "faults")),
 		fmt.Sprintf("%d of %d kinds of fault were tried", len(s.Tried), len(s.Tried)+len(s.NotTried)),
 	}
+	words = append(words, s.targets()...)
 	if n := len(s.Repeated); n > 0 {
 		words = append(words, fmt.Sprintf("%d ran again alone", n))
 	}

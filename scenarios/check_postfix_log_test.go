@@ -94,7 +94,7 @@ func TestAScheduleGetsTheChecksOfTheLogReaderThatItCanMeet(t *testing.T) {
 		"a mail API":     {change: func(s *Schedule) { s.Variant = "at-most-once-http" }, problem: "needs an SMTP server"},
 		"idempotent":     {change: func(s *Schedule) { s.Variant = "idempotent" }, problem: "keeps every copy"},
 		"a backup":       {change: func(s *Schedule) { s.Backup = true }, problem: "excludes backup"},
-		"a typing error": {change: func(s *Schedule) { s.Reconcile = "postfix" }, problem: byPostfixLog},
+		"a typing error": {change: func(s *Schedule) { s.Reconcile = "postfix" }, problem: ByPostfixLog},
 	} {
 		schedule := drawReconcilePostfixLog(atMostOnce(), 1)
 		c.change(schedule)

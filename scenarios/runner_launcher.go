@@ -208,7 +208,7 @@ func (l *InfraLauncher) binariesFor(ctx context.Context, spec EnvSpec) (targets.
 		kind, cfg.Tags = "crash", []string{"failpoint"}
 	case len(spec.System.Clocks) > 0:
 		kind, cfg.ShiftableClock = "clock", true
-	case spec.System.Monolith && l.binDir != "":
+	case spec.System.Monolith && l.binDir != "" && !exists(l.binaries.Monolithd):
 		kind, cfg.Monolith = "monolith", true
 	default:
 		return l.binaries, nil

@@ -22,7 +22,7 @@ func drawReconcilePostfixLog(v Variant, seed uint64) *Schedule {
 	return &Schedule{
 		Seed:      seed,
 		Variant:   v.Name(),
-		Reconcile: byPostfixLog,
+		Reconcile: ByPostfixLog,
 		generated: &generatedCustomers{Count: 400, PerSecond: 16},
 		Faults: []Scheduled{
 			{Name: faultReplyLost, Share: 0.2, Lasts: 20 * second},

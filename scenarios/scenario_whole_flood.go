@@ -74,7 +74,7 @@ func drawWholeFlood(v Variant, seed uint64) *Schedule {
 		}
 	}).Example(int(seed))
 	if !v.HTTP { // SMTP has no idempotency key, so "notifyd unknown reconcile --postfix-log" reads the server's log
-		s.Reconcile = byPostfixLog
+		s.Reconcile = ByPostfixLog
 	}
 	return &s
 }

@@ -12,19 +12,25 @@ import (
 const (
 	ByLog  = "log"
 	ByList = "list" // of a mail API, which is read at one request a second
-	// byPostfixLog runs the command that reads Postfix's log: see [logReader].
-	byPostfixLog = "postfix-log"
+	// ByPostfixLog runs the command that reads Postfix's log: see [logReader].
+	ByPostfixLog = "postfix-log"
 )
 
 // asksProvider reports that the services' own reconciler looks emails up.
 func (s Schedule) asksProvider() bool { return s.Reconcile == ByLog || s.Reconcile == ByList }
 
-func (s Schedule) readsPostfixLog() bool { return s.Reconcile == byPostfixLog }
+func (s Schedule) readsPostfixLog() bool { return s.Reconcile == ByPostfixLog }
+
+// AllowsPostfixLog reports that each attempt goes to one SMTP server, which keeps every copy as Postfix does.
+func (s Schedule) AllowsPostfixLog() bool {
+	s.Reconcile = ByPostfixLog
+	return s.reconcileProblem() == nil
+}
 
 func (s Schedule) reconcileProblem() error {
 	switch {
 	case s.Reconcile != "" && !s.asksProvider() && !s.readsPostfixLog():
-		return fmt.Errorf("reconcile is %q, and must be %s, %s or %s", s.Reconcile, byPostfixLog, ByLog, ByList)
+		return fmt.Errorf("reconcile is %q, and must be %s, %s or %s", s.Reconcile, ByPostfixLog, ByLog, ByList)
 	case s.readsPostfixLog() && (s.HTTP() || scheduledVariants()[s.Variant].Deduplicating):
 		return errors.New("postfix-log needs an SMTP server that keeps every copy, as Postfix does: use the variant at-most-once, at-least-once or default-policies")
 	case s.readsPostfixLog() && s.Backup:

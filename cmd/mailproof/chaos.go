@@ -271,7 +271,7 @@ const variantsAtOnce = 4
 // runScenarios runs them on infrastructure of their own, writes the report, and returns
 // the run's folder, "" when nothing was run.
 func runScenarios(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer) (string, error) {
-	f.warnings = append(f.warnings, ignoredEnv(f.env, chosen)...)
+	f.warnings = append(f.warnings, ignoredEnv(f.env, chosen, f.searchedServices()...)...)
 	return runChosen(ctx, binary, f, chosen, out, func(dir string, sum reports.Summary) error {
 		return report(out, f, binary, dir, sum)
 	})

@@ -42,6 +42,7 @@ type searchFlags struct {
 	env            []string
 	coverage       bool
 	groups         bool
+	alsoMonolith   bool // some groups run on monolithd too
 	verbose        bool
 	shrinkSchedule bool      // --shrink was given
 	keepsLate      bool      // a schedule that only misses a time limit is not shrunk
@@ -93,6 +94,7 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 			if f.coverage && !cmd.Flags().Changed("target") {
 				f.target = both
 			}
+			f.alsoMonolith = f.groups && f.target == pipeline && !cmd.Flags().Changed("target")
 			if f.groups && !cmd.Flags().Changed("for") {
 				f.length = 0
 			}
@@ -111,7 +113,7 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 	flags := cmd.Flags()
 	f.length = 10 * time.Minute
 	flags.Var((*duration.Flag)(&f.length), "for", "how long to search")
-	flags.BoolVar(&f.groups, "groups", false, "run each group of faults once, however long that takes; with --for, go on until that time is over")
+	flags.BoolVar(&f.groups, "groups", false, "run each group of faults once, however long that takes; without --target, some also on monolithd; with --for, go on until that time is over")
 	f.shrink = shrinkFor
 	flags.Var((*duration.Flag)(&f.shrink), "shrink", "how long to shrink a schedule that fails")
 	seedFlag(cmd, &f.seed, "seed of the first schedule (default: a new one)")
@@ -169,7 +171,13 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	}
 	show := newProgress(out, nil).watch(ctx, f.verbose)
 	defer show.end()
-	show.warn(envWarnings(f.env, servicesOf(f.target)))
+	services := servicesOf(f.target)
+	target := f.target
+	if f.alsoMonolith {
+		services = servicesOf(both)
+		target = "" // the command that repeats the search names none
+	}
+	show.warn(envWarnings(f.env, services))
 	show.line("seed %d, %s, folder %s", f.seed, f.extent(), dir)
 	cfg := scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == monolith, Overlay: f.overlay, Env: f.env}
 	cfg.NoJoinDelay = true // each schedule starts the system anew
@@ -195,7 +203,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	if code != nil {
 		err = errors.Join(err, code.save(dir, result))
 	}
-	again := typed("--groups", f.groups, "--for", f.length.String(), "--target", f.target, "--coverage", f.coverage, "--overlay", f.overlay, "--env", f.env, "--seed", f.seed)
+	again := typed("--groups", f.groups, "--for", f.length.String(), "--target", target, "--coverage", f.coverage, "--overlay", f.overlay, "--env", f.env, "--seed", f.seed)
 	sum := reports.Summary{
 		Program: version(), Format: reports.Format, Verdict: result.Verdict, Search: result, Seed: f.seed, RunID: filepath.Base(dir), Versions: infra.Versions(),
 		Seconds: time.Duration(evidence.Now() - began).Seconds(), Command: binary + " search " + strings.Join(again, " "),
@@ -255,6 +263,7 @@ func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Lau
 	s := search.New(on)
 	s.Monolith = f.target == monolith
 	s.EveryGroup = f.groups
+	s.AlsoMonolith = f.alsoMonolith
 	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, f.seed, schedulesAtOnce(), coverage, f.coverageFile()
 	var last atomic.Pointer[search.Progress]
 	last.Store(&search.Progress{})
@@ -269,7 +278,7 @@ func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Lau
 	result := s.Report()
 	switch {
 	case found != nil:
-		show.line("%s fails: %s", found.Check(), found.Schedule)
+		show.line("%s fails on %s: %s", found.Check(), search.Target(found.Schedule), found.Schedule)
 		var shrinking error
 		result.Story, shrinking = f.story(ctx, s, found, show)
 		result.Command, err = f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)), errors.Join(err, shrinking)
@@ -305,6 +314,14 @@ func searching(p search.Progress, left time.Duration) string {
 	return text + "new ones start for another " + minutes(left)
 }
 
+// searchedServices are those that the groups start besides the services of the scenarios.
+func (f chaosFlags) searchedServices() []string {
+	if f.searchGroups {
+		return servicesOf(monolith)
+	}
+	return nil
+}
+
 // searchAfter returns what "chaos --search" does after the scenarios, whatever their verdict is.
 func (f chaosFlags) searchAfter(binary string) afterScenarios {
 	return func(ctx context.Context, on scenarios.Launcher, runDir string, sum *reports.Summary, show *progress) error {
@@ -318,6 +335,7 @@ func (f chaosFlags) searchAfter(binary string) afterScenarios {
 		if on.Versions().RabbitMQ == "" {
 			s.target = monolith
 		}
+		s.alsoMonolith = s.groups && s.target == pipeline
 		coverage, loading := search.LoadCoverage(s.coverageFile())
 		dir, making := s.folder()
 		err := errors.Join(loading, making)

@@ -36,9 +36,8 @@ func envWarnings(env, services []string) (warnings []string) {
 	return warnings
 }
 
-// ignoredEnv names each --env that has no effect on the scenarios.
-func ignoredEnv(env []string, chosen []scenarios.Scenario) (warnings []string) {
-	var services []string
+// ignoredEnv names each --env that has no effect on the scenarios, or on further services.
+func ignoredEnv(env []string, chosen []scenarios.Scenario, services ...string) (warnings []string) {
 	for _, s := range chosen {
 		if s.System.Monolith {
 			services = append(services, servicesOf(monolith)...)

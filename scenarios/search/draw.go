@@ -114,6 +114,7 @@ func (p *Plan) Next() scenarios.Schedule {
 	}).Example(int(p.Seed)) //nolint:gosec // any number is a seed
 	s.Seed = p.Seed
 	p.drawConfiguration(&s)
+	p.drawLogReader(&s)
 	for _, f := range met {
 		p.Planned.visit(f.fault, f.state)
 	}

@@ -77,9 +77,9 @@ func groupOrder(seed uint64) []int {
 	return append(order, last)
 }
 
-// everyGroup draws the first schedules, from the seed alone. It sorts the longest to the front, so that none runs on when the others have
+// everyGroup draws the first schedules, from the seed alone, and adds further ones. It sorts the longest to the front, so that none runs on when the others have
 // ended, and one that runs alone to the end.
-func (p *Plan) everyGroup() []scenarios.Schedule {
+func (p *Plan) everyGroup(further ...scenarios.Schedule) []scenarios.Schedule {
 	earlier := p.Planned
 	p.Planned = Coverage{} // or the nests would leave out what an earlier search has tried
 	all := make([]scenarios.Schedule, len(groups))
@@ -87,6 +87,7 @@ func (p *Plan) everyGroup() []scenarios.Schedule {
 		all[i] = p.Next()
 	}
 	p.Planned = earlier
+	all = append(all, further...)
 	length := func(s scenarios.Schedule) time.Duration {
 		if alone(s) {
 			return 0
@@ -193,6 +194,8 @@ func (g group) drawFault(r *rand.Rand, s scenarios.Schedule, name string) (all [
 		at(7*time.Second, 0)
 	case g.faults == faults.GroupReplies && k.Needs&faults.NeedsSMS != 0:
 		fromStart(8*time.Second, 0.5)
+	case name == "stalls-at-dot": // each one occupies a worker, and outlasts the fault
+		fromStart(4*time.Second, 0.08)
 	case g.faults == faults.GroupReplies:
 		fromStart(8*time.Second, 0.12)
 	case g == opening && name == "reply-lost": // it outlasts the restarts, in which nothing is sent

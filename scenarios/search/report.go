@@ -2,6 +2,7 @@ package search
 
 import (
 	"path/filepath"
+	"slices"
 
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -18,6 +19,28 @@ func (s *Search) noteTried(faults []reports.FaultResult) {
 	}
 }
 
+// Target names the system on which a schedule runs.
+func Target(s scenarios.Schedule) string {
+	if s.Monolith {
+		return reports.OnMonolith
+	}
+	return reports.OnPipeline
+}
+
+// noteRun needs s.mu.
+func (s *Search) noteRun(folder string, schedule scenarios.Schedule, verdict verify.Verdict) {
+	run := reports.SearchRun{
+		Schedule: folder, Target: Target(schedule), Variant: schedule.Variant, Verdict: verdict,
+		LogReader: schedule.Reconcile == scenarios.ByPostfixLog,
+	}
+	for _, f := range schedule.Faults {
+		if !slices.Contains(run.Faults, f.Name) {
+			run.Faults = append(run.Faults, f.Name)
+		}
+	}
+	s.runs = append(s.runs, run)
+}
+
 // Report returns what the search has done so far.
 func (s *Search) Report() reports.Search {
 	s.mu.Lock()
@@ -26,6 +49,7 @@ func (s *Search) Report() reports.Search {
 	r := reports.Search{
 		Verdict: p.Verdict(), Schedules: p.Schedules, Idle: p.Idle, Undecided: p.Undecided, Emails: p.Emails, Faults: p.Faults,
 		Tried: []string{}, NotTried: []string{}, Coverage: s.Coverage.Table(s.Monolith), Repeated: s.repeated, Outcomes: p.Outcomes,
+		Runs: slices.Clone(s.runs),
 	}
 	for _, name := range scenarios.ScheduledFaults(s.Monolith) {
 		if s.tried[name] {

@@ -26,6 +26,8 @@ type Search struct {
 	Monolith bool
 	// EveryGroup runs the schedule of each group of faults, however long that takes.
 	EveryGroup bool
+	// AlsoMonolith runs some of the pipeline's groups on monolithd too. The seed chooses them.
+	AlsoMonolith bool
 	// Parallel is how many schedules run at a time.
 	Parallel int
 	// Apart is the least time between their starts, so that their customers do not all come at once.
@@ -51,6 +53,7 @@ type Search struct {
 	broken    *Found
 	tried     map[string]bool // faults that took effect
 	repeated  []reports.Repeated
+	runs      []reports.SearchRun
 	nextStart time.Time
 }
 
@@ -120,7 +123,11 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, RabbitMQ: s.rabbitMQ, Planned: s.Coverage.clone()}
 	var owed []scenarios.Schedule
 	if s.EveryGroup {
-		owed = plan.everyGroup()
+		var further []scenarios.Schedule
+		if s.AlsoMonolith {
+			further = monolithGroups(s.Seed)
+		}
+		owed = plan.everyGroup(further...)
 		s.progress.GroupsLeft = len(owed)
 		if s.Progress != nil {
 			s.Progress(s.progress)
@@ -181,8 +188,9 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 	evidenceDir := filepath.Join(dir, result.Dir)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	isOwnTarget := schedule.Monolith == s.Monolith // the coverage and the faults that were tried are those of one target
 	// Without a history the verdict is a harness error.
-	if h, err := evidence.Load(filepath.Join(evidenceDir, evidence.FileName)); err == nil {
+	if h, err := evidence.Load(filepath.Join(evidenceDir, evidence.FileName)); err == nil && isOwnTarget {
 		s.Coverage.add(h)
 		if err := writeJSON(s.CoverageFile, s.Coverage); err != nil {
 			return nil, err
@@ -197,7 +205,9 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 		p.GroupsLeft = max(0, p.GroupsLeft-1)
 	}
 	p.Visited, p.Of = s.Coverage.Visited(s.Monolith)
-	s.noteTried(result.Faults)
+	if isOwnTarget {
+		s.noteTried(result.Faults)
+	}
 	switch {
 	case failure(&result, "", again):
 		err = errFound
@@ -230,6 +240,7 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 			}
 		}
 	}
+	s.noteRun(filepath.Base(dir), schedule, result.Verdict)
 	if again {
 		s.repeated = append(s.repeated, reports.Repeated{Schedule: strings.TrimSuffix(filepath.Base(dir), "-again"), First: *first, Alone: result.Verdict})
 	}
@@ -344,6 +355,10 @@ func (f *Found) Save(dir string) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "customers: %d, faults: %d; %s fails in %d of %d runs\n  policy %s\n",
 		len(f.Schedule.Customers), len(f.Schedule.Faults), f.Check(), f.Failed, f.Runs, f.Schedule.Variant)
+	b.WriteString("  on " + Target(f.Schedule) + "\n")
+	if f.Schedule.Reconcile == scenarios.ByPostfixLog {
+		b.WriteString("  the log reader runs\n")
+	}
 	if len(f.Schedule.Timers) > 0 {
 		b.WriteString("  timers are shortened\n")
 	}

@@ -1,0 +1,59 @@
+package search
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
+	"mailproof/scenarios"
+)
+
+func hasFault(s scenarios.Schedule, name string) bool {
+	return slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return f.Name == name })
+}
+
+func TestEverySeedInterruptsSendsWithAndWithoutTheLogReader(t *testing.T) {
+	t.Parallel()
+	policies := map[string]bool{}
+	for seed := range uint64(20) {
+		plan := Plan{Seed: seed, Planned: Coverage{}}
+		all := plan.everyGroup()
+		for _, like := range [][]string{{"killed-after-storing"}, {"stalls-at-dot"}, {"paused-before-dot", "mail-service-paused"}} {
+			reads := map[bool]bool{}
+			for _, s := range all {
+				isLike := slices.ContainsFunc(like, func(name string) bool { return hasFault(s, name) })
+				if isLike {
+					reads[s.Reconcile == scenarios.ByPostfixLog] = true
+				}
+			}
+			require.Len(t, reads, 2, "%v with seed %d", like, seed)
+		}
+		for _, s := range all {
+			if s.Reconcile == scenarios.ByPostfixLog && hasFault(s, "stalls-at-dot") {
+				policies[s.Variant] = true
+			}
+		}
+	}
+	require.Len(t, policies, 2, "the seed chooses the group")
+}
+
+func TestNoGroupHasALogReaderThatCannotWork(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		plan := Plan{Seed: seed, Planned: Coverage{}}
+		for _, s := range plan.everyGroup(monolithGroups(seed)...) {
+			_, err := s.Scenario("schedule")
+			require.NoError(t, err)
+			if s.Reconcile != scenarios.ByPostfixLog {
+				continue
+			}
+			require.False(t, s.Needs(faults.NeedsDesk), s.String())
+			for _, f := range s.Faults {
+				require.False(t, s.NoSweeper && kind(f.Name).Breaks(evidence.RabbitMQ), s.String())
+			}
+		}
+	}
+}
