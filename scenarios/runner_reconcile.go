@@ -20,7 +20,7 @@ const (
 	reconcileTimeout = 3 * time.Minute
 )
 
-// reconcile lets further customers book until no email is SENDING or UNKNOWN. A killed worker's email becomes UNKNOWN
+// reconcile lets further customers book until no attempt's outcome is open. A killed worker's email becomes UNKNOWN
 // only when its lease ends, and the log reader proves it absent only when the log has a later email. The checks
 // judge what is left at the timeout.
 func (x *variantRun) reconcile(ctx context.Context) error {
@@ -86,9 +86,12 @@ func (x *variantRun) cueOnArrival(awaited map[string]bool, ended <-chan struct{}
 }
 
 // unresolvedSQL leaves out the attempts of the phase's own tickets, of which a slow system always has one under way.
+// An email that waits behind an attempt with an unknown outcome counts, because a cancellation would make it UNKNOWN.
 const unresolvedSQL = `
 SELECT dedupe_key, status FROM notifications WHERE channel = 'EMAIL'
-  AND (status = 'UNKNOWN' OR (status = 'SENDING' AND recipient NOT LIKE 'after-faults%'))`
+  AND (status = 'UNKNOWN'
+    OR (status = 'SENDING' AND recipient NOT LIKE 'after-faults%')
+    OR (status IN ('PENDING', 'FAILED') AND unsettled > 0))`
 
 // connectToEmails connects to the database that has the rows of the emails.
 func (env *Env) connectToEmails(ctx context.Context) (*pgx.Conn, error) {
