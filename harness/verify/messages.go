@@ -18,6 +18,10 @@ var messagesHaveAReason = rule{
 	needs:     needsWAL,
 	rare:      true, // nothing can be said where such a fault acted
 	check: func(e *Evidence, r *report) {
+		// monolithd counts the due rows that it reads as deliveries, and each of several processes may read the same ones.
+		if e.Meta.Params[evidence.ParamSystem] == Monolith && len(e.senders) > 1 {
+			return
+		}
 		delivered, returned := 0.0, 0.0
 		for name, n := range e.Final.Counters {
 			if strings.Contains(name, "deliveries_total{") {

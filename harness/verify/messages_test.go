@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 )
 
@@ -36,5 +37,22 @@ func TestOnlyAWithdrawalExplainsAReturnedMessage(t *testing.T) {
 		w.final.Counters[`notifyd_returned_messages_total{lane="ticket"}`] = c.withdrawn
 		found := slices.ContainsFunc(w.evaluate().Findings, func(f verify.Finding) bool { return f.Invariant == "messages-have-a-reason" })
 		require.Equal(t, c.explained, !found, name)
+	}
+}
+
+func TestOnlySeveralMonolithsMayReadARowMoreOftenThanItIsTried(t *testing.T) {
+	t.Parallel()
+	for _, hasPeer := range []bool{false, true} {
+		w := newWorld(hold[0], hold[1])
+		w.meta.Params[evidence.ParamSystem] = verify.Monolith
+		w.process("monolithd-1", "start")
+		if hasPeer {
+			w.process("monolithd-2", "start")
+		}
+		w.mail(simName(0)).confirmed().claimed("monolithd-1.w1").try().sent()
+		w.rest()
+		w.final.Counters[`notifyd_deliveries_total{lane="ticket",redelivered="false"}`] = 3
+		found := slices.ContainsFunc(w.evaluate().Findings, func(f verify.Finding) bool { return f.Invariant == "messages-have-a-reason" })
+		require.Equal(t, hasPeer, !found)
 	}
 }

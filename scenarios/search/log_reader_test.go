@@ -32,12 +32,14 @@ func TestEverySeedInterruptsSendsWithAndWithoutTheLogReader(t *testing.T) {
 			require.Len(t, reads, 2, "%v with seed %d", like, seed)
 		}
 		for _, s := range all {
-			if s.Reconcile == scenarios.ByPostfixLog && hasFault(s, "stalls-at-dot") {
-				policies[s.Variant] = true
+			for _, name := range []string{"killed-after-storing", "stalls-at-dot"} {
+				if s.Reconcile == scenarios.ByPostfixLog && hasFault(s, name) {
+					policies[name+" "+s.Variant] = true
+				}
 			}
 		}
 	}
-	require.Len(t, policies, 2, "the seed chooses the group")
+	require.Len(t, policies, 4, "the seed chooses the groups")
 }
 
 func TestNoGroupHasALogReaderThatCannotWork(t *testing.T) {
