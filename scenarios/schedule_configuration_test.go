@@ -50,7 +50,7 @@ func TestOnlyWithAllAttemptsMustEveryEmailArrive(t *testing.T) {
 	t.Parallel()
 	s := oneCustomer()
 	s.Variant = "at-most-once"
-	s.Reconcile = byPostfixLog
+	s.Reconcile = ByPostfixLog
 	s.Attempts = 4
 	require.Contains(t, s.checks(), exactlyOnce)
 	s.Attempts = 1
