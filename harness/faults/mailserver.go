@@ -67,10 +67,10 @@ func serverDown(server MailServer, rule string, stage script.Stage, patience, la
 					return Witness{}, ctx.Err()
 				}
 			}
+			refused := evidence.Span{From: evidence.Now()} // the socket closes before Refuse returns
 			if err := server.Refuse(); err != nil {
 				return Witness{}, fmt.Errorf("refusing connections: %w", err)
 			}
-			refused := evidence.Span{From: evidence.Now()}
 			if !sleep.For(ctx, lasts) {
 				return Witness{}, ctx.Err()
 			}
