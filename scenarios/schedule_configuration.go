@@ -37,7 +37,7 @@ func Settings(monolith bool) []Setting {
 		{"daily-limits", "emails and SMS are counted against daily limits", map[string]string{
 			"NOTIFYD_PROVIDER_DAILY_QUOTA": "10000000", "NOTIFYD_SMS_DAILY_CAP": "1000000", "NOTIFYD_SMS_DAILY_CAP_PER_RECIPIENT": "100",
 		}},
-		{MarketingAtLeastOnce, "a marketing email with an unknown outcome is sent again", map[string]string{marketingPolicy: "at-least-once"}},
+		{MarketingAtLeastOnce, "a marketing email with an unknown outcome is sent again; only over SMTP", map[string]string{marketingPolicy: "at-least-once"}},
 		{"own-unsubscribe-key", "unsubscribe links are signed with a key that is not in the database", map[string]string{
 			"NOTIFYD_UNSUBSCRIBE_KEY": "mailproof-harness-unsubscribe-key",
 		}},
@@ -50,6 +50,9 @@ func Settings(monolith bool) []Setting {
 	}
 	return slices.DeleteFunc(all, func(setting Setting) bool { return len(setting.variables) == 0 })
 }
+
+// AllowsSetting reports whether the setting works with the schedule's kind of mail server.
+func (s Schedule) AllowsSetting(name string) bool { return name != MarketingAtLeastOnce || !s.HTTP() }
 
 func (s Schedule) configurationProblem() error {
 	isConfigured := s.Attempts != 0 || s.SharedAddresses || len(s.Settings) > 0
@@ -71,6 +74,9 @@ func (s Schedule) configurationProblem() error {
 	for _, name := range s.Settings {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("settings has no %q%s (for this system, there are %s)", name, spelling.Suggest(name, slices.Values(names)), strings.Join(names, ", "))
+		}
+		if !s.AllowsSetting(name) {
+			return fmt.Errorf("the setting %s needs an SMTP variant: notifyd refuses that policy for the mail API", name)
 		}
 	}
 	return nil

@@ -73,6 +73,14 @@ func TestAWrongConfigurationIsRefused(t *testing.T) {
 	}
 }
 
+func TestTheMailAPITakesNoMarketingAtLeastOnce(t *testing.T) {
+	t.Parallel()
+	s := oneCustomer()
+	s.Variant = "idempotent-http"
+	s.Settings = []string{MarketingAtLeastOnce}
+	require.ErrorContains(t, s.problem(), "needs an SMTP variant")
+}
+
 func TestGeneratedCustomersShareAddresses(t *testing.T) {
 	t.Parallel()
 	s, err := LoadSchedule(scheduleFile(t, `{"variant": "at-least-once", "customers": {"count": 40, "per_second": 8}, "shared_addresses": true}`))

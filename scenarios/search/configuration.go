@@ -94,7 +94,7 @@ func (p *Plan) drawConfiguration(s *scenarios.Schedule) {
 		}
 	}
 	for _, setting := range scenarios.Settings(s.Monolith) {
-		if d.hasSetting(setting.Name) {
+		if s.AllowsSetting(setting.Name) && d.hasSetting(setting.Name) {
 			s.Settings = append(s.Settings, setting.Name)
 		}
 	}
