@@ -70,3 +70,14 @@ func TestACountThatIncludesSMSSaysSo(t *testing.T) {
 	s.Scenarios[2].Outcomes.SMS = 5
 	require.Contains(t, pageText(t, s), "605 emails and SMS undelivered")
 }
+
+func TestTheSearchPageNamesTheTargetOfEachRun(t *testing.T) {
+	t.Parallel()
+	page, err := searchPage(Summary{Search: &Search{Runs: []SearchRun{
+		{Schedule: "0001", Target: OnPipeline, Variant: "at-most-once", LogReader: true},
+		{Schedule: "0002", Target: OnMonolith, Variant: "idempotent"},
+	}}})
+	require.NoError(t, err)
+	require.Contains(t, string(page), "<td>0001</td><td>the pipeline</td><td>at-most-once</td><td>yes</td>")
+	require.Contains(t, string(page), "<td>0002</td><td>monolithd</td><td>idempotent</td><td>no</td>")
+}
