@@ -11,6 +11,7 @@ import (
 
 	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/plural"
 	"mailproof/reports"
 )
 
@@ -126,7 +127,10 @@ func foldings(all []reports.Scenario) [][]reports.Scenario {
 	}
 	rows := slices.Clone(sorted[:red])
 	for _, policy := range policies {
-		rows = append(rows, fold(byPolicy[policy], cmp.Or(policy, "other"))...)
+		// A single variant is counted too, because its name would take the room of the column p95.
+		if variants := byPolicy[policy]; len(variants) > 0 {
+			rows = append(rows, sumOf(variants, cmp.Or(policy, "other")))
+		}
 	}
 	forms := [][]reports.Scenario{all, rows}
 	for n := red; n >= 0; n-- {
@@ -135,12 +139,17 @@ func foldings(all []reports.Scenario) [][]reports.Scenario {
 	return forms
 }
 
-// fold returns one row for the variants, with the verdict of the first.
+// fold replaces several variants by their sum.
 func fold(variants []reports.Scenario, kind string) []reports.Scenario {
 	if len(variants) < 2 {
 		return variants
 	}
-	row := reports.Scenario{Name: fmt.Sprintf("%d %s variants", len(variants), kind), Verdict: variants[0].Verdict}
+	return []reports.Scenario{sumOf(variants, kind)}
+}
+
+// sumOf returns one row for the variants, with the verdict of the first.
+func sumOf(variants []reports.Scenario, kind string) reports.Scenario {
+	row := reports.Scenario{Name: plural.Count(len(variants), kind+" variant"), Verdict: variants[0].Verdict}
 	row.Counts.Campaign = &reports.Counts{}
 	for _, sc := range variants {
 		row.Outcomes, row.Marketing = row.Outcomes.Plus(sc.Outcomes), row.Marketing.Plus(sc.Marketing)
@@ -151,7 +160,7 @@ func fold(variants []reports.Scenario, kind string) []reports.Scenario {
 			row.Counts.Campaign.Unknown += sc.Counts.Campaign.Unknown
 		}
 	}
-	return []reports.Scenario{row}
+	return row
 }
 
 func worstFirst(all []reports.Scenario) []reports.Scenario {
