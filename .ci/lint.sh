@@ -42,7 +42,7 @@ imports() {
     $1 ~ /^mailproof\/internal\/(textfile|percentile|sleep|plural)$/ { print $1 " must not import " $2 ": every folder imports it" }
     $2 ~ /^mailproof\/internal\/(textfile|percentile|sleep|plural)$/ { next }
     $2 == "mailproof/internal/jsonc" && $1 !~ /^mailproof\/system/ { next }
-    $2 == "mailproof/system/duration" || $2 == "mailproof/internal/spelling" && $1 !~ /^mailproof\/(system|fakes)/ { next }
+    $2 == "mailproof/internal/duration" || $2 == "mailproof/internal/spelling" && $1 !~ /^mailproof\/(system|fakes)/ { next }
     $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
     $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog|sendmail|overdue)$)/ { print $1 " must not import " $2 }
@@ -54,7 +54,7 @@ imports() {
   git grep -noE '\bcontract\.[A-Z][A-Za-z]*\(' -- 'system/sim/*.go' ':!system/sim/bookingd_test.go' |
     grep -vE 'contract\.(Decode[A-Za-z]*|RoutingKey|RetryExchange|RetryQueue)\($' | sed 's/($/: a simulation must work out its expected values by itself/'
   # A verdict is a function of the records.
-  local judge=internal/apptest/judge facts=internal/apptest/facts no_tests=':!*_test.go' dense
+  local judge=apptest/judge facts=apptest/facts no_tests=':!*_test.go' dense
   git grep -nE '^\s"(os|net|context)(/.*)?"$|\bNow\(|time\.Since\(' -- "$judge/*.go" "$facts/*.go" "$no_tests" | sed 's/$/: the judge must not look at the machine/'
   # The checks read facts. Only those of the content take text apart: that of the emails.
   git grep -nE '"mailproof/harness/(faults|targets/application)"|\.Events\b' -- "$judge/*.go" "$no_tests" | sed 's/$/: get this from package facts/'

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 seeds=("${@:-1}")
 export FAULTS MAILPROOF_SNAPSHOTS=off
-FAULTS=$(go run ./reports/enginetable --faults)
+FAULTS=$(go run ./apptest/enginetable --faults)
 for seed in "${seeds[@]}"; do
 	out=runs/engines/$seed
 	mkdir -p "$out"
@@ -20,5 +20,5 @@ for seed in "${seeds[@]}"; do
 		bin/mailproof test "examples/$3/mailproof.yaml" --seed "$0" --jobs 1 --only "$FAULTS" --out "$1/$name" > "$1/$name.log" 2>&1
 		echo "$name ended with exit code $?: $1/$name.log"' "$seed" "$out"
 done
-table=$(go run ./reports/enginetable "${seeds[@]/#/runs/engines/}")
+table=$(go run ./apptest/enginetable "${seeds[@]/#/runs/engines/}")
 go run ./internal/docgen/measured docs/test/engines.md <<<"$table"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 )
 
 // Application is what "mailproof test" found out about one application.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 )
 
 // These limits keep summary.md far below the 1 MiB that GitHub shows of a job's summary.

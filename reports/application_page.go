@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/fakes/visible"
+	"mailproof/internal/visible"
 )
 
 func applicationPage(a Application) ([]byte, error) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"mailproof/fakes/visible"
+	"mailproof/internal/visible"
 )
 
 // ApplicationCase is what became of the customers whose order met one broken step or service.

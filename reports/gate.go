@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 )
 
 // Gate is the decision on the acceptance criteria. It is part of the summary of a run

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 )
 
 type junitSuites struct {

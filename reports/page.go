@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 )
 
 //go:embed *.html.tmpl

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 )
 
 // Search is what a search did. Only schedules that failed or had no verdict keep their evidence.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 )
 
 // Write puts summary.json, summary.md, junit.xml, index.html and, after a search, search.html into

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/overdue"
 	"mailproof/harness/targets"
-	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 	"mailproof/loadgen"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"mailproof/harness/infra/guardian"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/sleep"
 	"mailproof/scenarios/internal/maillog"
 )

@@ -16,9 +16,9 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/overdue"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
-	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 	"mailproof/reports"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
-	"mailproof/internal/settings"
+	"mailproof/harness/targets/settings"
 )
 
 // addSettings notes how the processes were really configured, whoever chose that: the scenario, the

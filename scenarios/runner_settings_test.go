@@ -12,8 +12,8 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
+	"mailproof/harness/targets/settings"
 	"mailproof/internal/docgen"
-	"mailproof/internal/settings"
 )
 
 // variablesOf returns what a run of the variant sets in the services, but for the addresses of their servers.

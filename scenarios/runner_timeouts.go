@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/overdue"
 	"mailproof/harness/verify"
-	"mailproof/internal/overdue"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
+	"mailproof/harness/overdue"
 	"mailproof/harness/targets"
-	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
 

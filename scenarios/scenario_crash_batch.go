@@ -14,8 +14,8 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
+	"mailproof/harness/overdue"
 	"mailproof/harness/targets"
-	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
 

@@ -11,8 +11,8 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/overdue"
 	"mailproof/harness/targets"
-	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
 

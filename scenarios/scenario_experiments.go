@@ -12,8 +12,8 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/overdue"
 	"mailproof/harness/targets"
-	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
 

@@ -10,7 +10,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/plural"
 )
 

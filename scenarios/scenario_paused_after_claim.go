@@ -11,8 +11,8 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/overdue"
 	"mailproof/harness/verify"
-	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
 

@@ -12,7 +12,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/sleep"
 )
 

@@ -17,8 +17,8 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/setup"
+	"mailproof/harness/overdue"
 	"mailproof/harness/targets"
-	"mailproof/internal/overdue"
 )
 
 const recoveryName, faultDataLost, groupSize = "recovery", "data-lost", 3

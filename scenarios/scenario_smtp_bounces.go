@@ -13,8 +13,8 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
+	"mailproof/harness/overdue"
 	"mailproof/harness/verify"
-	"mailproof/internal/overdue"
 	"mailproof/internal/sleep"
 )
 

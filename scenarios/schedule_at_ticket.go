@@ -13,8 +13,8 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/faults"
+	"mailproof/harness/overdue"
 	"mailproof/harness/targets"
-	"mailproof/internal/overdue"
 )
 
 // The faults that can wait for the send of a ticket: see [Scheduled.AtTicket].

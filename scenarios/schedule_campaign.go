@@ -16,7 +16,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/harness/faults"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/sleep"
 )
 

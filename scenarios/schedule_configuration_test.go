@@ -12,8 +12,8 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/targets/settings"
 	"mailproof/internal/docgen"
-	"mailproof/internal/settings"
 )
 
 func TestASavedScheduleGivesItsConfigurationToTheServicesAndTheChecks(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/targets/settings"
 	"mailproof/internal/docgen"
-	"mailproof/internal/settings"
 )
 
 func oneCustomer() Schedule {

@@ -116,9 +116,9 @@ jobs:
       - name: promtool
         run: go run ./harness/internal/apt/aptinstall prometheus
       - run: docker pull redis:8-alpine
-      - run: bash .ci/skips.sh runner make test PKGS="./harness/targets/application ./fakes/socket ./fakes/cli"
-      - run: bash .ci/skips.sh runner make test-long PKGS="./harness/infra/containers ./system/notify/metrics"
-      - run: bash .ci/skips.sh runner make test-long PKGS=./internal/apptest ARGS=-run=Container
+      - run: bash .ci/skips.sh runner make test PKGS="./apptest/application ./fakes/socket ./fakes/cli"
+      - run: bash .ci/skips.sh runner make test-long PKGS="./harness/infra/containers ./system/platform/metrics"
+      - run: bash .ci/skips.sh runner make test-long PKGS=./apptest ARGS=-run=Container
       - run: bash .ci/skips.sh runner make cases CASES=smoke ARGS=-run=Container
       - run: make inbox-examples CHROMIUM=google-chrome
 

@@ -19,10 +19,10 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
+	"mailproof/internal/duration"
 	"mailproof/internal/runid"
 	"mailproof/reports"
 	"mailproof/scenarios"
-	"mailproof/system/duration"
 )
 
 type chaosFlags struct {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/fakes/visible"
+	"mailproof/apptest"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
+	"mailproof/internal/visible"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )

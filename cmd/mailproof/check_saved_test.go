@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest"
+	"mailproof/apptest/judge"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/judge"
 	"mailproof/reports"
 )
 

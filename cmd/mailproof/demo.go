@@ -18,10 +18,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/apptest"
+	"mailproof/apptest/application"
 	"mailproof/cmd/mailproof/internal/shop"
 	"mailproof/harness/infra/guardian"
-	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest"
 	"mailproof/reports"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"mailproof/fakes/cli"
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 	"mailproof/reports"
 )
 

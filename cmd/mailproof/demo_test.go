@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
 	"mailproof/reports"
 )
 

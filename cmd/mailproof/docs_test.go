@@ -188,7 +188,7 @@ func TestEveryAlertLinksToItsRunbookHeading(t *testing.T) {
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder
-	for _, dir := range []string{"internal/apptest", "internal/apptest/*", "internal/snapshot", "harness/targets/application", "harness/infra/setup"} {
+	for _, dir := range []string{"apptest", "apptest/*", "apptest/snapshot", "apptest/application", "harness/infra/setup"} {
 		files, err := filepath.Glob(filepath.Join(repository, dir, "*.go"))
 		require.NoError(t, err)
 		for _, file := range files {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/apptest/application"
 	"mailproof/harness/targets"
-	"mailproof/harness/targets/application"
 )
 
 // fitToFolder runs before a command, because the working directory may be no clone, the clone of

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/internal/duration"
 	"mailproof/scenarios"
-	"mailproof/system/duration"
 )
 
 func fuzzCommand(binary string) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"mailproof/harness/targets/application"
-	"mailproof/internal/apptest/schema"
+	"mailproof/apptest/application"
+	"mailproof/apptest/schema"
 )
 
 func initCommand() *cobra.Command {

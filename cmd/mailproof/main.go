@@ -24,10 +24,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/cli"
-	"mailproof/fakes/visible"
-	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 )
 
 func main() {

@@ -12,9 +12,9 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/mutants"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )

@@ -22,9 +22,9 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/mutants"
 	"mailproof/harness/verify"
+	"mailproof/internal/duration"
 	"mailproof/reports"
 	"mailproof/scenarios"
-	"mailproof/system/duration"
 )
 
 type mutantsFlags struct {

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
+	"mailproof/internal/visible"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )

@@ -3,9 +3,9 @@
 package main
 
 import (
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/baseline"
-	"mailproof/internal/apptest/facts"
+	"mailproof/apptest"
+	"mailproof/apptest/baseline"
+	"mailproof/apptest/facts"
 )
 
 const partialBaseline = "--quick keeps to the faults that it had in earlier releases: " + baseline.Name + " may have been written with only those, " +

@@ -16,11 +16,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest"
+	"mailproof/apptest/baseline"
+	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/baseline"
-	"mailproof/internal/apptest/judge"
-	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )

@@ -14,15 +14,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/fakes/visible"
+	"mailproof/apptest"
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
+	"mailproof/internal/duration"
+	"mailproof/internal/visible"
 	"mailproof/reports"
 	"mailproof/scenarios"
 	"mailproof/scenarios/search"
-	"mailproof/system/duration"
 )
 
 // schedulesAtOnce is how many schedules run in parallel. A run mostly waits, and needs 0.6 cores on average.

@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/apptest"
+	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
 	"mailproof/fakes/cli"
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/judge"
-	"mailproof/internal/apptest/record"
+	"mailproof/internal/visible"
 	"mailproof/reports"
 	"mailproof/scenarios/search"
 )

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/fakes/cli"
-	"mailproof/fakes/visible"
 	"mailproof/internal/sendmail"
+	"mailproof/internal/visible"
 )
 
 // sendmailCommand is below "inbox". It is not in package cli, because the fakes import nothing outside their folder.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/apptest"
+	"mailproof/apptest/application"
 	"mailproof/harness/infra/setup"
-	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
 )
 
 func setupCommand() *cobra.Command {

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/fakes/visible"
 	"mailproof/harness/verify"
 	"mailproof/internal/plural"
+	"mailproof/internal/visible"
 	"mailproof/reports"
 )
 

@@ -143,7 +143,7 @@ func TestSimulatedFiguresStandAboveThoseOfRealServers(t *testing.T) {
 
 func TestAFailureBeginsWithTheCrashAndThenEachCheckWithItsTrueCount(t *testing.T) {
 	t.Parallel()
-	const crash = "notifyd-1 logged a panic: no seat, at system/notify/worker/render.go:42"
+	const crash = "notifyd-1 logged a panic: no seat, at system/sending/worker/render.go:42"
 	symptom := verify.Finding{Invariant: "unknown-justified", Verdict: verify.Fail, Key: "ticket:1", Text: "a symptom"}
 	failed := reports.Scenario{
 		Name: "lost-reply", Policy: "at-most-once", Verdict: verify.Fail,

@@ -18,18 +18,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/apptest"
+	"mailproof/apptest/application"
+	"mailproof/apptest/baseline"
+	"mailproof/apptest/facts"
+	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
+	"mailproof/apptest/snapshot"
 	"mailproof/fakes/cli"
-	"mailproof/fakes/visible"
-	"mailproof/harness/targets/application"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/baseline"
-	"mailproof/internal/apptest/facts"
-	"mailproof/internal/apptest/judge"
-	"mailproof/internal/apptest/record"
-	"mailproof/internal/snapshot"
+	"mailproof/internal/duration"
+	"mailproof/internal/visible"
 	"mailproof/reports"
-	"mailproof/system/duration"
 )
 
 type testFlags struct {

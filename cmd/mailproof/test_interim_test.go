@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/fixture"
+	"mailproof/apptest/judge"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest/fixture"
-	"mailproof/internal/apptest/judge"
 	"mailproof/internal/testwait"
 	"mailproof/reports"
 )
@@ -96,7 +96,7 @@ func TestTheActionKeepsTheReportAtATimeLimit(t *testing.T) {
 }
 
 func TestADefectThatSeveralFaultsShowIsNewsOnce(t *testing.T) {
-	s := fixture.ReadCase(t, "../../internal/apptest/judge/testdata/records/dual-write.json.gz")
+	s := fixture.ReadCase(t, "../../apptest/judge/testdata/records/dual-write.json.gz")
 	require.Greater(t, len(s.Records), 2)
 	for _, direction := range []string{"its place is known first", "its place is known last"} {
 		var out strings.Builder

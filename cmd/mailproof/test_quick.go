@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/internal/apptest"
+	"mailproof/apptest"
 	"mailproof/reports"
 )
 

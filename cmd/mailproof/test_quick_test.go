@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/baseline"
+	"mailproof/apptest"
+	"mailproof/apptest/baseline"
 	"mailproof/reports"
 )
 

@@ -11,16 +11,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/targets/application"
+	"mailproof/apptest"
+	"mailproof/apptest/application"
+	"mailproof/apptest/fixture"
+	"mailproof/apptest/judge"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/fixture"
-	"mailproof/internal/apptest/judge"
 	"mailproof/reports"
 )
 
 func TestTheLastScreenForOneDefectFitsFortyLines(t *testing.T) {
-	s := fixture.ReadCase(t, "../../internal/apptest/judge/testdata/records/dual-write.json.gz")
+	s := fixture.ReadCase(t, "../../apptest/judge/testdata/records/dual-write.json.gz")
 	result := judge.Conclude(s.Learned, s.Records)
 	result.Steps = slices.Repeat(result.Steps, 10)
 	var out strings.Builder
@@ -35,7 +35,7 @@ func TestTheLastScreenForOneDefectFitsFortyLines(t *testing.T) {
 }
 
 func TestTheLastLineFitsATerminalAndWhatWasNotTestedStandsAbove(t *testing.T) {
-	paths, err := filepath.Glob("../../internal/apptest/judge/testdata/records/[d-k]*.json.gz")
+	paths, err := filepath.Glob("../../apptest/judge/testdata/records/[d-k]*.json.gz")
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
 	for _, path := range paths {
@@ -62,7 +62,7 @@ func TestTheScreenShowsAnExampleOfEachSymptomAndWhatHappenedNext(t *testing.T) {
 		"record-blocks-retry":       `then: INSERT notifications failed.*duplicate key.*INSERT INTO notifications.*\n.*then: .*worker\.log.*duplicate key`,
 		"attempts-spent-at-once":    `(?s)then: .*cron\.log.*attempts are used up`,
 	} {
-		s := fixture.ReadCase(t, "../../internal/apptest/judge/testdata/records/"+name+".json.gz")
+		s := fixture.ReadCase(t, "../../apptest/judge/testdata/records/"+name+".json.gz")
 		var out strings.Builder
 		newTestScreen(&out).end(judge.Conclude(s.Learned, s.Records), "report")
 		require.Regexp(t, want, out.String())
@@ -103,7 +103,7 @@ func TestSkipIsTheOppositeOfOnly(t *testing.T) {
 }
 
 func TestAQuickTestKeepsTheBaselineOfTheOtherFaults(t *testing.T) {
-	const records = "../../internal/apptest/judge/testdata/records/"
+	const records = "../../apptest/judge/testdata/records/"
 	broken, fixed := fixture.ReadCase(t, records+"dual-write.json.gz"), fixture.ReadCase(t, records+"dual-write.fixed.json.gz")
 	quick := func(s fixture.Saved) []apptest.Record {
 		return slices.DeleteFunc(slices.Clone(s.Records), func(r apptest.Record) bool { return !apptest.IsQuick(r.Fault) })

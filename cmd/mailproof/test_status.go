@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"mailproof/fakes/visible"
+	"mailproof/internal/visible"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"mailproof/apptest"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
 	"mailproof/reports"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/fakes/visible"
-	"mailproof/internal/settings"
+	"mailproof/harness/targets/settings"
 	"mailproof/internal/spelling"
+	"mailproof/internal/visible"
 	"mailproof/scenarios"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/fakes/smtp"
-	"mailproof/fakes/visible"
+	"mailproof/internal/visible"
 )
 
 // Verdict is an error with an exit code. Its details are printed already.

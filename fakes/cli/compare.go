@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/fakes/compare"
+	"mailproof/fakes/internal/compare"
 	"mailproof/fakes/ledger"
-	"mailproof/fakes/visible"
 	"mailproof/internal/textfile"
+	"mailproof/internal/visible"
 )
 
 type compareFlags struct {

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"mailproof/fakes/script"
-	"mailproof/fakes/visible"
 	"mailproof/internal/textfile"
+	"mailproof/internal/visible"
 )
 
 // The limits of the files that a user names. The last two hold a full ledger of 1,000,000 rows.

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"mailproof/fakes/internal/inbox"
-	"mailproof/fakes/visible"
+	"mailproof/internal/visible"
 )
 
 type inboxFlags struct {

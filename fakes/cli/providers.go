@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/fakes/providers"
-	"mailproof/system/duration"
+	"mailproof/internal/duration"
 )
 
 type providerFlags struct {

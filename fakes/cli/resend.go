@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/fakes/resendapi"
-	"mailproof/system/duration"
+	"mailproof/internal/duration"
 )
 
 type resendFlags struct {

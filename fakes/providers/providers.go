@@ -29,7 +29,7 @@ import (
 	"time"
 
 	"mailproof/fakes/base"
-	"mailproof/fakes/control"
+	"mailproof/fakes/internal/control"
 	"mailproof/fakes/internal/dialect"
 	"mailproof/fakes/internal/httpcore"
 	"mailproof/fakes/internal/shared"

@@ -3,7 +3,7 @@ package providers
 import (
 	"time"
 
-	"mailproof/fakes/control"
+	"mailproof/fakes/internal/control"
 	"mailproof/fakes/internal/dialect"
 	"mailproof/fakes/internal/httpcore"
 	"mailproof/fakes/ledger"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/fakes/control"
+	"mailproof/fakes/internal/control"
 )
 
 //go:embed openapi.json

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"mailproof/fakes/control"
+	"mailproof/fakes/internal/control"
 	"mailproof/fakes/internal/dialect"
 	"mailproof/fakes/internal/httpcore"
 	"mailproof/fakes/script"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"mailproof/fakes/control"
+	"mailproof/fakes/internal/control"
 )
 
 // Control is the control API and the page as a handler, for a server of the

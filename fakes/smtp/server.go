@@ -44,8 +44,8 @@ import (
 	gosmtp "github.com/emersion/go-smtp"
 
 	"mailproof/fakes/base"
-	"mailproof/fakes/control"
 	"mailproof/fakes/internal/bounces"
+	"mailproof/fakes/internal/control"
 	"mailproof/fakes/internal/httpcore"
 	"mailproof/fakes/internal/shared"
 	"mailproof/fakes/ledger"

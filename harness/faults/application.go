@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
-	"mailproof/harness/targets/application"
 	"mailproof/internal/sleep"
 )
 

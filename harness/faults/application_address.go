@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
-	"mailproof/harness/targets/application"
 )
 
 // badAddress rejects the third customer permanently: some emails come before it, and most after it.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/ledger"
-	"mailproof/harness/targets/application"
 )
 
 func TestBadAddressRejectsTheFirstAMiddleAndTheLastRecipient(t *testing.T) {

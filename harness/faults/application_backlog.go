@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/apptest/application"
 	"mailproof/harness/evidence"
-	"mailproof/harness/internal/wire"
-	"mailproof/harness/targets/application"
+	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

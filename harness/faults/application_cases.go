@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
-	"mailproof/harness/internal/wire"
-	"mailproof/harness/targets/application"
+	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

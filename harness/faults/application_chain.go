@@ -12,7 +12,7 @@ import (
 
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
-	"mailproof/harness/internal/wire"
+	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

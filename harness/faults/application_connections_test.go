@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/smtp"
-	"mailproof/harness/targets/application"
 )
 
 func TestDisconnectedEndsConnectionsBeforeTheDataAndAfterThe250(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/harness/internal/wire"
-	"mailproof/harness/targets/application"
+	"mailproof/apptest/application"
+	"mailproof/harness/wire"
 )
 
 // probed is what was seen in each order without a fault, and in the pause after it.

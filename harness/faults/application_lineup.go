@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
-	"mailproof/harness/targets/application"
 	"mailproof/internal/sleep"
 )
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
-	"mailproof/harness/targets/application"
 	"mailproof/internal/sleep"
 )
 

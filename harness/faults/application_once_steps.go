@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/harness/internal/wire"
-	"mailproof/harness/targets/application"
+	"mailproof/apptest/application"
+	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/script"
-	"mailproof/harness/targets/application"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/internal/wire"
+	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

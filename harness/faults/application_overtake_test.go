@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/targets/application"
+	"mailproof/apptest/application"
 )
 
 func watchOf(steps ...Step) (*stepWatch, []target) {

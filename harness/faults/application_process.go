@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
-	"mailproof/harness/targets/application"
 	"mailproof/internal/sleep"
 )
 

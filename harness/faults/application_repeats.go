@@ -10,7 +10,7 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
-	"mailproof/harness/internal/wire"
+	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

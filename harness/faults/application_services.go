@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
-	"mailproof/harness/targets/application"
 	"mailproof/internal/sleep"
 )
 

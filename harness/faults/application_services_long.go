@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/harness/evidence"
-	"mailproof/harness/targets/application"
 	"mailproof/internal/sleep"
 )
 

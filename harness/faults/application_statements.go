@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/internal/wire"
+	"mailproof/harness/wire"
 )
 
 // statement notes a request that is no step while the steps are learned, and later makes it fail if the trap waits for it.

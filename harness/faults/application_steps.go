@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/harness/evidence"
-	"mailproof/harness/internal/wire"
-	"mailproof/harness/targets/application"
+	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

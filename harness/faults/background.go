@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 )
 
 // Task is the work of a [Background] fault, which embeds it: the fault's Inject calls

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/harness/targets/application"
+	"mailproof/apptest/application"
 	"mailproof/internal/sleep"
 )
 

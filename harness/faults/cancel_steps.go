@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"mailproof/harness/internal/wire"
+	"mailproof/harness/wire"
 )
 
 // CancelledAtStep is the fault in which a customer cancels at each step of an email.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/sleep"
 )
 

@@ -12,7 +12,7 @@ import (
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/sleep"
 )
 

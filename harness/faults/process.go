@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"mailproof/fakes/script"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/sleep"
 )
 

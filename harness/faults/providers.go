@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
+	"mailproof/apptest/application"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
-	"mailproof/harness/targets/application"
 )
 
 // onEachChannel injects a fault into each way by which the application sends, at the same time:

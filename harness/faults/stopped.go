@@ -13,7 +13,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/faults/proxy"
 	"mailproof/harness/infra"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/sleep"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 )
 
 // CampaignResult is what the mail service says of a call: Read emails were read,

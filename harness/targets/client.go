@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 )
 
 // requestTimeout of one request; an answer that takes longer is unknown.

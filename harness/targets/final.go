@@ -21,7 +21,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/rabbitmq"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 	"mailproof/internal/sleep"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/guardian"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/guardian"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 )
 
 // A service that fails just before it would be killed has failed, and the evidence

@@ -16,7 +16,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
-	"mailproof/internal/overdue"
+	"mailproof/harness/overdue"
 )
 
 // ReportedStatus is what the booking service says about the email of a booking:

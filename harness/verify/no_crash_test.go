@@ -12,9 +12,9 @@ import (
 func TestAPanicIsReportedOnceWithItsMessageAndLine(t *testing.T) {
 	t.Parallel()
 	const (
-		recovery = "mailproof/system/retry.Safely.func1()\n\tmailproof/system/retry/panic.go:26 +0x3d\npanic({0x1})\n\truntime/panic.go:860 +0x13a\n"
-		cause    = "strings.Repeat()\n\tstrings/strings.go:9 +0x1\nworker.render()\n\tmailproof/system/notify/worker/render.go:42 +0x8a6\n" +
-			"worker.send()\n\tmailproof/system/notify/worker/attempt.go:158 +0x425\n"
+		recovery = "mailproof/system/platform/retry.Safely.func1()\n\tmailproof/system/platform/retry/panic.go:26 +0x3d\npanic({0x1})\n\truntime/panic.go:860 +0x13a\n"
+		cause    = "strings.Repeat()\n\tstrings/strings.go:9 +0x1\nworker.render()\n\tmailproof/system/sending/worker/render.go:42 +0x8a6\n" +
+			"worker.send()\n\tmailproof/system/sending/worker/attempt.go:158 +0x425\n"
 	)
 	logged := func(field string) string {
 		line, err := json.Marshal(map[string]any{"attempts": 1, "kind": "task-panicked", field: "panic: no seat\ngoroutine 3 [running]:\n" + recovery + cause})
@@ -29,7 +29,7 @@ func TestAPanicIsReportedOnceWithItsMessageAndLine(t *testing.T) {
 			"fatal error: concurrent map writes\n\ngoroutine 7 [running]:\n" + cause,
 		},
 	}, &r)
-	const rest = ", at system/notify/worker/render.go:42; 110 entries of its log mention a panic"
+	const rest = ", at system/sending/worker/render.go:42; 110 entries of its log mention a panic"
 	require.Len(t, r.out.Findings, 2)
 	require.Equal(t, "notifyd-1 logged a panic: no seat"+rest, r.out.Findings[0].Text)
 	require.Equal(t, "notifyd-1 logged a panic: fatal error: concurrent map writes"+rest, r.out.Findings[1].Text)

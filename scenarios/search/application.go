@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/apptest"
+	"mailproof/apptest/record"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 

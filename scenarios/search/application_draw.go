@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/apptest"
+	"mailproof/apptest/record"
 	"mailproof/harness/faults"
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/record"
 )
 
 // mostChains are those of a drawn schedule. More would save starts of the application, but a later

@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest"
+	"mailproof/apptest/record"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
-	"mailproof/internal/apptest"
-	"mailproof/internal/apptest/record"
 	"mailproof/reports"
 )
 

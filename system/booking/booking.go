@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 type Status string

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/migrate"
+	"mailproof/system/platform/migrate"
 )
 
 func TestATicketByEachChannel(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/explaintest"
-	"mailproof/system/internal/sendings"
+	"mailproof/system/delivery/sendagain"
+	"mailproof/system/testkit/explaintest"
 )
 
 // No statement of the booking service reads a whole table. "make plans" runs it
@@ -46,7 +46,7 @@ SELECT 'ticket:b-' || i, 'b-' || i, 1, 'EmailSent', 3, now() FROM generate_serie
 	e.Explain("move", moveSQL, "b-7", "CANCELLED", 1, time.Now())
 	e.Explain("saveMail", saveMailSQL, saveMailArgs(mailEvent("b-7", 9, "EmailCancelled"))...)
 	e.Explain("tooLate", tooLateSQL, []string{"ticket:b-7"})
-	e.Explain("mail", mailSQL, sendings.Keys("ticket:b-7"))
+	e.Explain("mail", mailSQL, sendagain.Keys("ticket:b-7"))
 	e.Explain("unanswered", unansweredSQL, "b-5", unansweredPage, int64(0))
 	for _, file := range []string{"service.go", "mail.go", "reemit.go"} {
 		src, err := os.ReadFile(file)

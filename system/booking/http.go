@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"mailproof/system/httpserver"
-	"mailproof/system/retry"
+	"mailproof/system/platform/httpserver"
+	"mailproof/system/platform/retry"
 )
 
 // API is the service over HTTP. Every answer is JSON; an error is

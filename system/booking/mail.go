@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/rounds"
-	"mailproof/system/internal/sendings"
+	"mailproof/system/delivery/sendagain"
+	"mailproof/system/platform/keybatch"
 )
 
 // MailStatus is the reported status of a booking's email. It changes only when the
@@ -99,8 +99,8 @@ const tooLateSQL = `UPDATE booking_mails SET cancelled_too_late = true WHERE ded
 // further event of one email, and for the cancellations that came too late.
 func (m Mails) Save(ctx context.Context, events []contract.MailEvent) error {
 	var batch pgx.Batch
-	for _, round := range rounds.Of(events, func(e contract.MailEvent) []string { return []string{e.DedupeKey} }).Rounds {
-		batch.Queue(saveMailSQL, saveMailArgs(rounds.Pick(events, round)...)...)
+	for _, round := range keybatch.Of(events, func(e contract.MailEvent) []string { return []string{e.DedupeKey} }).Rounds {
+		batch.Queue(saveMailSQL, saveMailArgs(keybatch.Pick(events, round)...)...)
 	}
 	var tooLate []string
 	for _, e := range events {
@@ -152,7 +152,7 @@ func (s *Service) reported(ctx context.Context, b Booking, channel contract.Chan
 	ctx, cancel := s.detach(ctx)
 	defer cancel()
 	key := contract.ChannelKey(contract.TicketKey(b.ID, b.Generation), channel)
-	rows, _ := s.pool.Query(ctx, mailSQL, sendings.Keys(key)) // CollectRows returns its error
+	rows, _ := s.pool.Query(ctx, mailSQL, sendagain.Keys(key)) // CollectRows returns its error
 	all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[sending])
 	switch {
 	case err != nil:
@@ -162,7 +162,7 @@ func (s *Service) reported(ctx context.Context, b Booking, channel contract.Chan
 	case len(all) == 0 || all[0].Key != key:
 		all = slices.Insert(all, 0, sending{Key: key})
 	}
-	decisive := sendings.Decisive(all, sending.outcome)
+	decisive := sendagain.Decisive(all, sending.outcome)
 	mail := &Mail{Status: statusOf(decisive.Event), Since: decisive.At}
 	// After its retention, the mail service reports a cancellation for the first sending only.
 	if copyArrived := decisive.Key != key && mail.Status == MailSent; copyArrived && b.Status == Cancelled {
@@ -178,17 +178,17 @@ type sending struct {
 	At    *time.Time
 }
 
-func (s sending) outcome() sendings.Outcome {
+func (s sending) outcome() sendagain.Outcome {
 	switch statusOf(s.Event) {
 	case MailSent, MailTooLate:
-		return sendings.Sent
+		return sendagain.Sent
 	case MailBounced:
-		return sendings.Bounced
+		return sendagain.Bounced
 	case MailFailed:
-		return sendings.Failed
+		return sendagain.Failed
 	case MailCancelled:
-		return sendings.Stopped
+		return sendagain.Stopped
 	default:
-		return sendings.Waiting
+		return sendagain.Waiting
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
-	"mailproof/system/parked"
+	"mailproof/system/delivery/parked"
 )
 
 func mailEvent(booking string, version int64, kind contract.MailEventType) contract.MailEvent {

@@ -14,11 +14,11 @@ import (
 
 	"mailproof/internal/sleep"
 	"mailproof/system/contract"
-	"mailproof/system/failpoint"
-	"mailproof/system/kafka"
-	"mailproof/system/observe"
-	"mailproof/system/parked"
-	"mailproof/system/retry"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/platform/failpoint"
+	"mailproof/system/platform/kafka"
+	"mailproof/system/platform/observe"
+	"mailproof/system/platform/retry"
 )
 
 // Crash points between read, written and committed offsets.

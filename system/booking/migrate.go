@@ -4,9 +4,9 @@ import (
 	"context"
 	"embed"
 
-	"mailproof/system/migrate"
+	"mailproof/system/delivery/parked"
 	"mailproof/system/outbox"
-	"mailproof/system/parked"
+	"mailproof/system/platform/migrate"
 )
 
 //go:embed migrations/*.sql

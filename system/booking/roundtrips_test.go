@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/roundtrips"
+	"mailproof/system/testkit/roundtrips"
 )
 
 // BEGIN with the lock, both writes, and COMMIT.

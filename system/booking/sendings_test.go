@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/sendings"
+	"mailproof/system/delivery/sendagain"
 )
 
 func TestStatusCoversEverySending(t *testing.T) {
@@ -38,7 +38,7 @@ func TestStatusCoversEverySending(t *testing.T) {
 		for _, channel := range []contract.Channel{contract.Email, contract.SMS} {
 			b := Booking{ID: id + string(channel), Generation: 1, Status: c.booking}
 			b.Channels = []contract.Channel{channel}
-			keys := sendings.Keys(contract.ChannelKey(contract.TicketKey(b.ID, 1), channel))
+			keys := sendagain.Keys(contract.ChannelKey(contract.TicketKey(b.ID, 1), channel))
 			for i, kind := range c.events {
 				e := mailEvent(b.ID, 3, kind)
 				if e.DedupeKey = keys[i]; kind == open {

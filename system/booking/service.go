@@ -14,9 +14,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/system/contract"
-	"mailproof/system/failpoint"
 	"mailproof/system/outbox"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/failpoint"
+	"mailproof/system/platform/pgsession"
 )
 
 // Crash points of a transition: written → committed → answered.

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 // batcher joins the requests that arrive while calls are running into one call (a

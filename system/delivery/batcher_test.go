@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 // calls is a database that answers when it is let to.

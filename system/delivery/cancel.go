@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/rounds"
+	"mailproof/system/platform/keybatch"
 )
 
 // CancelRequest is a cancelled booking as the mail service sees it.
@@ -57,9 +57,9 @@ func (s *Store) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelli
 			return results, fmt.Errorf("cancel: %w", err)
 		}
 	}
-	plan := rounds.Of(all, func(c CancelRequest) []string { return []string{"booking " + c.BookingID, "key " + c.DedupeKey} })
+	plan := keybatch.Of(all, func(c CancelRequest) []string { return []string{"booking " + c.BookingID, "key " + c.DedupeKey} })
 	for _, round := range plan.Rounds {
-		requests := rounds.Pick(all, round)
+		requests := keybatch.Pick(all, round)
 		applied, err := applyAroundLocks(ctx, s, requests, bookingsProbe(requests), func(s *Store, some []CancelRequest) ([]Cancelling, error) {
 			return s.cancelBookings(ctx, some)
 		})

@@ -17,7 +17,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery/rowmodel"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/pgsession"
 )
 
 // The differential test makes the search be about the SQL: every state of a

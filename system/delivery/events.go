@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"mailproof/system/internal/arrival"
+	"mailproof/system/delivery/copies"
 )
 
 // A store with Config.Events writes what became of a booking's email into table
@@ -110,7 +110,7 @@ func cancelTooLate(topic string) string {
 }
 
 var bouncedAfterSent = `SELECT n.*, 'EmailBounced' AS told
-  FROM notifications n WHERE n.dedupe_key = $1 AND n.status = 'SENT' AND NOT ` + arrival.DespiteBounce("n")
+  FROM notifications n WHERE n.dedupe_key = $1 AND n.status = 'SENT' AND NOT ` + copies.DespiteBounce("n")
 
 // bounced writes the event for an email that bounced after it was SENT. A repetition writes no second event.
 func bounced(topic string) string {

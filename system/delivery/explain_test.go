@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/explaintest"
+	"mailproof/system/testkit/explaintest"
 )
 
 // explainedRows is large enough that a plan that reads the whole table is

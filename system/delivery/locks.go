@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"mailproof/system/internal/lockwait"
-	"mailproof/system/internal/rounds"
+	"mailproof/system/platform/keybatch"
+	"mailproof/system/platform/lockwait"
 )
 
 // Batches of requests and cancellations take their locks in one order:
@@ -56,7 +56,7 @@ func applyAroundLocks[I, R any](ctx context.Context, s *Store, items []I, probe 
 	if len(b.locked) > 1 {
 		err = fmt.Errorf("%d keys wait for locks: %w", len(b.locked), err)
 	}
-	return b.results, &lockwait.Error[string]{Items: rounds.Pick(probe.keys, b.locked), Err: err}
+	return b.results, &lockwait.Error[string]{Items: keybatch.Pick(probe.keys, b.locked), Err: err}
 }
 
 // lockingBatch is one call of applyAroundLocks.
@@ -119,7 +119,7 @@ func (b *lockingBatch[I, R]) applyUnlocked(ctx context.Context) error {
 }
 
 func (b *lockingBatch[I, R]) applyOrHalve(ctx context.Context, positions []int) error {
-	applied, err := applyWithLockTimeout(ctx, b.store, searchLockTimeout, rounds.Pick(b.items, positions), b.apply)
+	applied, err := applyWithLockTimeout(ctx, b.store, searchLockTimeout, keybatch.Pick(b.items, positions), b.apply)
 	switch {
 	case err == nil:
 		for i, position := range positions {

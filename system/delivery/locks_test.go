@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/lockwait"
+	"mailproof/system/platform/lockwait"
 )
 
 // A batch that waits for its lowest key must hold no higher one. Inside a caller's transaction, no lock timeout hides a wrong order.

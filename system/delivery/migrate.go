@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"mailproof/system/migrate"
+	"mailproof/system/platform/migrate"
 )
 
 //go:embed migrations/*.sql

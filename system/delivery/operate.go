@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"mailproof/system/internal/sendings"
+	"mailproof/system/delivery/sendagain"
 )
 
 // DeadFilter chooses DEAD rows; a zero field chooses all.
@@ -109,7 +109,7 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 
 const resendMark = ":resend:"
 
-// maxResends is [sendings.MaxCopies] for SQL.
+// maxResends is [sendagain.MaxCopies] for SQL.
 const maxResends = `50`
 
 // resendKeys returns all keys that a send-again of a row's email can have. They are listed one by
@@ -194,7 +194,7 @@ func (r Row) HasResendNote() bool {
 // that were sent again, the oldest first.
 func (s *Store) Sendings(ctx context.Context, key string) ([]Row, error) {
 	first, _, _ := strings.Cut(key, resendMark)
-	rows, err := s.rows(ctx, sqlInsertLook, sendings.Keys(first), []string{})
+	rows, err := s.rows(ctx, sqlInsertLook, sendagain.Keys(first), []string{})
 	if err != nil {
 		return nil, fmt.Errorf("sendings of %s: %w", key, err)
 	}

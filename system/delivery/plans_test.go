@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/pgsession"
 )
 
 // keepPlans turns autovacuum off for every table, because an ANALYZE discards the plans that these

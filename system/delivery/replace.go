@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 // ErrReplaced says that an email has a later sending already.

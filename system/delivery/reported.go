@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"mailproof/system/internal/arrival"
+	"mailproof/system/delivery/copies"
 )
 
 // newestEventMayBeBounce is true of row n unless the outbox still has events of its version, and none is EmailBounced.
@@ -24,7 +24,7 @@ func retractBounce(topic string) string {
 	return withEvent(`-- retract_bounce
 UPDATE notifications m SET version = m.version + 1
 WHERE m.dedupe_key = $1 AND m.status = 'SENT' AND `+topic+` IS NOT NULL
-  AND (SELECT `+arrival.DespiteBounce("n")+` AND `+newestEventMayBeBounce+` FROM (SELECT m.id, m.version, m.unsettled) AS n)
+  AND (SELECT `+copies.DespiteBounce("n")+` AND `+newestEventMayBeBounce+` FROM (SELECT m.id, m.version, m.unsettled) AS n)
 RETURNING m.*`, movedByDelivery, topic, "id")
 }
 

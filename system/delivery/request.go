@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // A request adds no transition: its row is made by insert, and stopped by cancel. Table

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
-	"mailproof/system/migrate"
+	"mailproof/system/platform/migrate"
 )
 
 func invoice(key string) contract.Request {

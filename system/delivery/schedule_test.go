@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/explaintest"
+	"mailproof/system/testkit/explaintest"
 )
 
 // fillWithReminders stores reminders that fell due one after the other in the last hour.

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // SuppressionReason says why an address gets no marketing.

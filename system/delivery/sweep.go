@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"mailproof/system/contract"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/pgsession"
 )
 
 // LeaseOver turns SENDING rows past their lease that nobody may claim into

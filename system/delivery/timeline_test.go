@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/migrate"
+	"mailproof/system/platform/migrate"
 )
 
 // Aurora raises this error unless wal_level is logical.

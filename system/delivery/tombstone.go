@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // LateRequest says whether the request of a tombstone has arrived.

@@ -6,7 +6,7 @@ import (
 	netmail "net/mail"
 	"strings"
 
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // ErrAddress marks an address that no email can be sent to (AC5).

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // mailbox is an address, and a display name that is one line or empty.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/emersion/go-smtp"
 
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // Probe checks without an email that the server accepts the login, the sender's address and a recipient, over a

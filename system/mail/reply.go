@@ -13,7 +13,7 @@ import (
 
 	"github.com/emersion/go-smtp"
 
-	"mailproof/system/notify/logging"
+	"mailproof/system/platform/logging"
 )
 
 func failure(ctx context.Context, stage Stage, err error) Failure {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/system/internal/smtpreply"
+	"mailproof/system/mail/smtpreply"
 )
 
 // row is one kind of reply. docs/system/provider-replies.md is made from the rows.

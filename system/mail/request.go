@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // CheckRequest returns why a message that a service asks for cannot be rendered, or nil. It reads To,

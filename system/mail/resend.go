@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // ResendConfig describes one account of Resend.

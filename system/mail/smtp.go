@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"mailproof/system/internal/address"
-	"mailproof/system/internal/tcp"
+	"mailproof/system/contract/address"
+	"mailproof/system/platform/tcp"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"mailproof/system/amqp"
+	"mailproof/system/platform/amqp"
 )
 
 const (

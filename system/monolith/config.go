@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"mailproof/system/delivery"
-	"mailproof/system/envconfig"
-	"mailproof/system/internal/wiring"
+	"mailproof/system/platform/envconfig"
+	"mailproof/system/wiring"
 )
 
 // Prefix starts the name of each variable.

@@ -10,8 +10,8 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/pgsession"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/platform/pgsession"
 )
 
 // claimingStore is the worker's store. Its claims also look at the order.

@@ -14,9 +14,9 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/httpserver"
 	"mailproof/system/internal/jsonfields"
-	"mailproof/system/internal/support"
+	"mailproof/system/ops/support"
+	"mailproof/system/platform/httpserver"
 )
 
 // Error is the answer to a request that failed: {"error": {"code": …, "message": …}}.

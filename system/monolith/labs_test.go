@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
+	"mailproof/system/platform/amqp"
 )
 
 // The experiments of requirement A1-03: where and when may an order wake the workers? Each prints

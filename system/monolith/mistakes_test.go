@@ -11,7 +11,7 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/internal/erase"
-	"mailproof/system/notify/dlq"
+	"mailproof/system/sending/dlq"
 )
 
 func TestMistakesAreNamed(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 	"log/slog"
 
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/retention"
 	"mailproof/system/internal/erase"
-	"mailproof/system/internal/purge"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/notify/reconciler"
-	"mailproof/system/notify/trace"
+	"mailproof/system/ops/trace"
+	"mailproof/system/outcome/reconciler"
+	"mailproof/system/sending/dlq"
 )
 
 // Operator does what the commands for operators ask for. It sends nothing: a running monolithd does.
@@ -87,10 +87,10 @@ func (o Operator) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase
 }
 
 // Purge deletes the content of discarded emails whose retention is over.
-func (o Operator) Purge(ctx context.Context, dryRun bool) (purge.Report, error) {
+func (o Operator) Purge(ctx context.Context, dryRun bool) (retention.Report, error) {
 	return o.s.purger().All(ctx, dryRun)
 }
 
-func (s *Service) purger() purge.Purger {
-	return purge.Purger{DB: s.pool, Retention: s.cfg.Retention, Timeout: s.cfg.StatementTimeout}
+func (s *Service) purger() retention.Purger {
+	return retention.Purger{DB: s.pool, Retention: s.cfg.Retention, Timeout: s.cfg.StatementTimeout}
 }

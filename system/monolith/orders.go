@@ -12,12 +12,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"mailproof/system/contract"
+	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/address"
-	"mailproof/system/internal/arrival"
+	"mailproof/system/delivery/copies"
 	"mailproof/system/mail"
-	"mailproof/system/notify/sweeper"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/pgsession"
+	"mailproof/system/sending/sweeper"
 )
 
 // Order is one order as its customer sees it.
@@ -76,7 +76,7 @@ SELECT CASE WHEN $10 THEN pg_notify('` + channel + `', dedupe_key) END FROM emai
 var readSQL = `
 SELECT o.status, o.details, (
   SELECT json_agg(json_build_object('key', n.dedupe_key, 'status', n.status, 'reports', ARRAY(
-    SELECT r.event FROM provider_reports r WHERE r.notification_id = n.id AND NOT ` + arrival.DespiteBounce("n") + `)) ORDER BY n.created_at)
+    SELECT r.event FROM provider_reports r WHERE r.notification_id = n.id AND NOT ` + copies.DespiteBounce("n") + `)) ORDER BY n.created_at)
   FROM notifications n
   WHERE n.booking_id = $1 AND n.booking_id <> '' AND split_part(n.dedupe_key, ':resend:', 1) = $2 AND n.event_id IS NOT NULL)
 FROM orders o WHERE o.id = $1`

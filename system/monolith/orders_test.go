@@ -22,8 +22,8 @@ import (
 	"mailproof/harness/faults/proxy"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/roundtrips"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/pgsession"
+	"mailproof/system/testkit/roundtrips"
 )
 
 // post places an order at a service that need not run, so that no worker changes its rows. It returns

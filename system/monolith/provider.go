@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"time"
 
-	"mailproof/system/httpserver"
-	"mailproof/system/internal/bounce"
-	"mailproof/system/notify/webhook"
+	"mailproof/system/outcome/bounce"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/platform/httpserver"
 )
 
 // connectionNames gives each attempt in progress a name of its own in the mail server's log.
@@ -42,7 +42,7 @@ func (s *Service) webhooks(ctx context.Context) (run func(context.Context) error
 	mux := http.NewServeMux()
 	s.bounces.Routes(mux, server)
 	for _, t := range s.cfg.types() {
-		s.metrics.StartWebhooks([]string{t.Lane()}, append(webhook.Results(), bounce.Unreadable), webhook.Events())
+		s.metrics.StartWebhooks([]string{t.Lane()}, append(resendhook.Results(), bounce.Unreadable), resendhook.Events())
 	}
 	return func(ctx context.Context) error { return server.Run(ctx, mux, 2*time.Second) }, server.Addr(), nil
 }

@@ -12,11 +12,11 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/system/contract"
-	"mailproof/system/internal/purge"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/parked"
-	"mailproof/system/parked/parkedcmd"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/delivery/retention"
+	"mailproof/system/ops/parkedcmd"
+	"mailproof/system/sending/dlq"
 )
 
 func TestDiscardedEmailLosesItsContentAfterTheRetention(t *testing.T) {
@@ -42,7 +42,7 @@ func TestDiscardedEmailLosesItsContentAfterTheRetention(t *testing.T) {
 		require.ErrorContains(t, err, "content was deleted")
 	}
 	_, err = dead.SendAgain(t.Context(), asked)
-	require.ErrorContains(t, err, purge.Reason+": request it again under a new key")
+	require.ErrorContains(t, err, retention.Reason+": request it again under a new key")
 	asked.Key = "request:undecided"
 	_, err = dead.SendAgain(t.Context(), asked)
 	require.ErrorContains(t, err, "replay it")
@@ -96,13 +96,13 @@ func TestPurgeTakesOnlyWhatIsDecidedAndDue(t *testing.T) {
 	}
 	report, err := purger.All(ctx, true)
 	require.NoError(t, err)
-	require.Equal(t, purge.Report{Messages: 3, ParkedEvents: 2, Later: 2, DryRun: true}, report)
+	require.Equal(t, retention.Report{Messages: 3, ParkedEvents: 2, Later: 2, DryRun: true}, report)
 	require.NoError(t, purger.Round(ctx))
 	require.Equal(t, "earlier=5 open=5 replayed=2 twice=2 young=5", secrets())
 
 	report, err = purger.All(ctx, false)
 	require.NoError(t, err)
-	require.Equal(t, purge.Report{Messages: 1, ParkedEvents: 1, Later: 2}, report)
+	require.Equal(t, retention.Report{Messages: 1, ParkedEvents: 1, Later: 2}, report)
 	ok(s.emails.DeleteFinished(ctx, 0, 10)) // the first sending of "twice", which kept the file
 	require.Equal(t, "open=5 replayed=2 young=5", secrets())
 
@@ -111,5 +111,5 @@ func TestPurgeTakesOnlyWhatIsDecidedAndDue(t *testing.T) {
 	})
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs([]string{"replay", "2"})
-	require.ErrorContains(t, cmd.Execute(), purge.Reason)
+	require.ErrorContains(t, cmd.Execute(), retention.Reason)
 }

@@ -3,7 +3,7 @@ package monolith
 import (
 	"context"
 
-	"mailproof/system/internal/readiness"
+	"mailproof/system/ops/readiness"
 )
 
 // checks are the conditions of /readyz. RabbitMQ is none of them, because the workers also poll.

@@ -2,16 +2,16 @@ package monolith
 
 import (
 	"mailproof/system/contract"
+	"mailproof/system/intake/request"
 	"mailproof/system/mail"
-	"mailproof/system/notify/request"
-	"mailproof/system/notify/webhook"
+	"mailproof/system/outcome/resendhook"
 )
 
 // newRequests serves POST /notifications: emails that belong to no order, such as a password reset.
 func (s *Service) newRequests(templates *mail.Templates) *request.Service {
 	return request.New(request.Config{
 		Store: s.emails, Templates: templates, NoSMS: "monolithd sends no SMS: use notifyd", Wake: func(contract.MailType) { s.wake() },
-		Reports: webhook.Reports{DB: s.pool},
+		Reports: resendhook.Reports{DB: s.pool},
 		Alerts:  s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout, Holds: s.pool,
 	})
 }

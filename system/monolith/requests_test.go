@@ -15,7 +15,7 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/smtp"
 	"mailproof/system/internal/erase"
-	"mailproof/system/notify/dlq"
+	"mailproof/system/sending/dlq"
 )
 
 func resetTemplate(t *testing.T) string {

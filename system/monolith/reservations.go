@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"mailproof/system/internal/polling"
+	"mailproof/system/monolith/polling"
 )
 
 // reserveSQL stores a [polling.Reservation] for the process $1. It waits for no other process. So two of them may

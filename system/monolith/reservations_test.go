@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/internal/polling"
+	"mailproof/system/monolith/polling"
 )
 
 func (s *shop) emailIDs() []uuid.UUID {

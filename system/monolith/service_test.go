@@ -26,7 +26,7 @@ import (
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/polling"
+	"mailproof/system/monolith/polling"
 )
 
 // A service migrates the empty database once, and each test gets a copy.

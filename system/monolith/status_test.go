@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/notify/dlq"
+	"mailproof/system/sending/dlq"
 )
 
 func TestOrdersEmailCoversEverySending(t *testing.T) {

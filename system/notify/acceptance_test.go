@@ -16,10 +16,10 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/wiring"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/metrics"
+	"mailproof/system/platform/metrics"
+	"mailproof/system/wiring"
 )
 
 func TestResendsAcceptanceSettlesOnlyAnUnresolvedAttempt(t *testing.T) {

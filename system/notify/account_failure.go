@@ -9,10 +9,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/delivery"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/logging"
-	"mailproof/system/notify/wakeup"
-	"mailproof/system/notify/worker"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/delivery/wakeup"
+	"mailproof/system/platform/logging"
+	"mailproof/system/sending/worker"
 )
 
 // wakeCopyWithin leaves a webhook time for its other statements while RabbitMQ is away.

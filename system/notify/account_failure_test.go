@@ -12,8 +12,8 @@ import (
 
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
-	"mailproof/system/internal/budget"
 	"mailproof/system/mail"
+	"mailproof/system/sending/budget"
 )
 
 // resendAccount is a service that takes Resend's webhooks.

@@ -19,11 +19,11 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/outage"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/intake/bridge"
+	"mailproof/system/intake/request"
 	"mailproof/system/mail"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/bridge"
-	"mailproof/system/notify/request"
+	"mailproof/system/sending/outage"
 )
 
 // bridged is a service with all that its bridge needs, on a database of its own.

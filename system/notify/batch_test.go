@@ -17,7 +17,7 @@ import (
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/request"
+	"mailproof/system/intake/request"
 )
 
 func TestStatementsOfABatchDoNotGrowWithItsEvents(t *testing.T) {

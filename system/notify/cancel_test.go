@@ -15,12 +15,12 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/httpserver"
-	"mailproof/system/kafka"
-	"mailproof/system/notify/bridge"
-	"mailproof/system/notify/request"
-	"mailproof/system/notify/webhook"
-	"mailproof/system/parked"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/intake/bridge"
+	"mailproof/system/intake/request"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/platform/httpserver"
+	"mailproof/system/platform/kafka"
 )
 
 // invoices is a service with requests of the booking b1.
@@ -32,7 +32,7 @@ type invoices struct {
 func newInvoices(t *testing.T) invoices {
 	s := newOperated(t)
 	s.requests = request.New(request.Config{
-		Store: s.store, Holds: s.pool, Reports: webhook.Reports{DB: s.pool}, Metrics: s.metrics, Log: s.log, Timeout: time.Minute,
+		Store: s.store, Holds: s.pool, Reports: resendhook.Reports{DB: s.pool}, Metrics: s.metrics, Log: s.log, Timeout: time.Minute,
 	})
 	return invoices{s, t}
 }

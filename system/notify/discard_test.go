@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/purge"
-	"mailproof/system/notify/alerts"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/delivery/retention"
 )
 
 func TestDiscardedUnknownEmailIsNeverSentAndLosesItsContent(t *testing.T) {
@@ -44,7 +44,7 @@ func TestDiscardedUnknownEmailIsNeverSentAndLosesItsContent(t *testing.T) {
 
 	_, err = s.store.CancelRequested(ctx, "k") // raises its version
 	require.NoError(t, err)
-	require.NoError(t, purge.Purger{DB: s.pool, Timeout: time.Minute}.Round(ctx))
+	require.NoError(t, retention.Purger{DB: s.pool, Timeout: time.Minute}.Round(ctx))
 	require.Regexp(t, `"UNKNOWN".*"deleted":true`, s.get(url+"k"))
 	require.Equal(t, 1, s.count(`notifications WHERE recipient <> '' OR payload <> '{}'`))
 	require.Contains(t, s.output("dlq", "inspect", row.DedupeKey), `"discarded": true`)

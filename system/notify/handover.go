@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"mailproof/system/amqp"
-	"mailproof/system/internal/backlog"
-	"mailproof/system/retry"
+	"mailproof/system/intake/backlog"
+	"mailproof/system/platform/amqp"
+	"mailproof/system/platform/retry"
 )
 
 // bridgeHeldUp is the age of a batch of events from which Postgres may answer pings, and yet refuse to write.

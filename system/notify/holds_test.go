@@ -14,11 +14,11 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/mailcmd"
-	"mailproof/system/notify/bridge"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/parked"
-	"mailproof/system/parked/parkedcmd"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/intake/bridge"
+	"mailproof/system/ops/mailcmd"
+	"mailproof/system/ops/parkedcmd"
+	"mailproof/system/sending/dlq"
 )
 
 // command runs a command of notifyd.

@@ -7,12 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/holds"
-	"mailproof/system/kafka"
-	"mailproof/system/notify/bridge"
+	"mailproof/system/delivery/holds"
+	"mailproof/system/intake/bridge"
+	"mailproof/system/intake/request"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/request"
-	"mailproof/system/observe"
+	"mailproof/system/platform/kafka"
+	"mailproof/system/platform/observe"
 )
 
 // bridgePoolSize allows for broken connections, which keep their place while they are being closed. The bridge

@@ -12,10 +12,10 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/lockwait"
-	"mailproof/system/kafka"
-	"mailproof/system/notify/request"
-	"mailproof/system/retry"
+	"mailproof/system/intake/request"
+	"mailproof/system/platform/kafka"
+	"mailproof/system/platform/lockwait"
+	"mailproof/system/platform/retry"
 )
 
 // lockWaits counts the statements that have timed out, by the lock timeout of their transaction.

@@ -28,45 +28,45 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/httpserver"
-	"mailproof/system/internal/accounts"
-	"mailproof/system/internal/bounce"
-	"mailproof/system/internal/budget"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/delivery/holds"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/delivery/retention"
+	"mailproof/system/delivery/wakeup"
+	"mailproof/system/intake/bridge"
+	"mailproof/system/intake/campaign"
+	"mailproof/system/intake/request"
 	"mailproof/system/internal/campaignwatch"
 	"mailproof/system/internal/expiry"
-	"mailproof/system/internal/holds"
-	"mailproof/system/internal/lanes"
 	"mailproof/system/internal/memory"
-	"mailproof/system/internal/outage"
 	"mailproof/system/internal/pgsettings"
-	"mailproof/system/internal/purge"
-	"mailproof/system/internal/readiness"
-	"mailproof/system/internal/unsubscribe"
-	"mailproof/system/internal/wiring"
-	"mailproof/system/kafka"
 	"mailproof/system/mail"
-	"mailproof/system/migrate"
-	"mailproof/system/notify/admin"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/bridge"
-	"mailproof/system/notify/campaign"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/notify/metrics"
-	"mailproof/system/notify/migrations"
-	"mailproof/system/notify/request"
-	"mailproof/system/notify/sweeper"
-	"mailproof/system/notify/wakeup"
-	"mailproof/system/notify/webhook"
-	"mailproof/system/notify/worker"
-	"mailproof/system/observe"
+	"mailproof/system/notify/lanes"
+	"mailproof/system/ops/admin"
+	"mailproof/system/ops/readiness"
 	"mailproof/system/outbox"
-	"mailproof/system/parked"
-	"mailproof/system/pgsession"
-	"mailproof/system/retry"
+	"mailproof/system/outcome/bounce"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/outcome/unsubscribe"
+	"mailproof/system/platform/amqp"
+	"mailproof/system/platform/httpserver"
+	"mailproof/system/platform/kafka"
+	"mailproof/system/platform/metrics"
+	"mailproof/system/platform/migrate"
+	"mailproof/system/platform/observe"
+	"mailproof/system/platform/pgsession"
+	"mailproof/system/platform/retry"
+	"mailproof/system/sending/accounts"
+	"mailproof/system/sending/budget"
+	"mailproof/system/sending/dlq"
+	"mailproof/system/sending/outage"
+	"mailproof/system/sending/sweeper"
+	"mailproof/system/sending/worker"
+	"mailproof/system/wiring"
+	"mailproof/system/wiring/migrations"
 )
 
 // Pool returns a pool with a limit on the time of each statement. It does not
@@ -317,7 +317,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	}
 	campaigns := campaignwatch.Watch{DB: s.pool, Raise: s.alerts.Raise, Timeout: s.cfg.StatementTimeout}
 	g.Go(func() error { s.rounds(ctx, "campaigns", s.cfg.SweeperInterval, campaigns.Round); return nil })
-	purger := purge.Purger{DB: s.pool, Retention: s.cfg.Retention, Timeout: s.cfg.StatementTimeout, Parked: true}
+	purger := retention.Purger{DB: s.pool, Retention: s.cfg.Retention, Timeout: s.cfg.StatementTimeout, Parked: true}
 	g.Go(func() error { s.rounds(ctx, "purge", s.cfg.SweeperInterval, purger.Round); return nil })
 	g.Go(func() error { s.warnOfLinks(ctx); return nil })
 	unreadable, syncer := 0, s.syncer()
@@ -422,7 +422,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.bounces = &bounce.Service{Settings: cfg.Bounces(), DB: marketing, Store: s.marketingStore, Count: s.metrics, Log: log, Timeout: cfg.StatementTimeout, Retention: cfg.Retention}
 	s.retry = retrier(log, s.metrics, cfg.StatementTimeout)
 	s.metrics.StartCounters(sweeper.Causes(), alerts.Kinds())
-	s.metrics.StartWebhooks(s.laneNames(), append(webhook.Results(), bounce.Unreadable), webhook.Events())
+	s.metrics.StartWebhooks(s.laneNames(), append(resendhook.Results(), bounce.Unreadable), resendhook.Events())
 	s.metrics.StartUnsubscribes(unsubscribe.Results()...)
 	s.metrics.Limit("lease", cfg.Lease.Seconds())
 	s.metrics.Limit("send_deadline", cfg.SendDeadline.Seconds())
@@ -621,7 +621,7 @@ func (s *service) operator() dlq.Operator {
 // campaigns accepts emails whether or not this process has marketing workers.
 func (s *service) campaigns() *campaign.Service {
 	return campaign.New(campaign.Config{
-		Store: s.marketingStore, Reports: webhook.Reports{DB: s.marketingPool}, Messages: s.marketingMessages, Retry: s.retry, Metrics: s.metrics, Log: s.log, IsDataError: delivery.IsDataError,
+		Store: s.marketingStore, Reports: resendhook.Reports{DB: s.marketingPool}, Messages: s.marketingMessages, Retry: s.retry, Metrics: s.metrics, Log: s.log, IsDataError: delivery.IsDataError,
 		Templates: s.templates, Suppressions: s.marketingStore, Refusal: unsubscribe.CheckURLIsSet(s.cfg.UnsubscribeURL),
 		// Two confirm timeouts leave time to repeat a publish once.
 		Step: 2 * s.cfg.ConfirmTimeout,

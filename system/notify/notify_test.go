@@ -8,8 +8,8 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/wiring"
 	"mailproof/system/notify/config"
+	"mailproof/system/wiring"
 )
 
 // Resend forgets a key after a day. An attempt after that would send a second email.

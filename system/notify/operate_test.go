@@ -16,17 +16,17 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/wiring"
-	"mailproof/system/notify/bridge"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/delivery/wakeup"
+	"mailproof/system/intake/bridge"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/notify/metrics"
-	"mailproof/system/notify/wakeup"
-	"mailproof/system/parked"
-	"mailproof/system/retry"
+	"mailproof/system/platform/amqp"
+	"mailproof/system/platform/metrics"
+	"mailproof/system/platform/retry"
+	"mailproof/system/sending/dlq"
+	"mailproof/system/wiring"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(ctx context.Context, url string) error {

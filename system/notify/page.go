@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"mailproof/system/contract"
-	"mailproof/system/httpserver"
-	"mailproof/system/internal/support"
+	"mailproof/system/ops/support"
+	"mailproof/system/platform/httpserver"
 )
 
 // supportPage makes the page for support and operators. done closes its connections.

@@ -12,13 +12,13 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/bridge"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/delivery/wakeup"
+	"mailproof/system/intake/bridge"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/wakeup"
-	"mailproof/system/parked"
+	"mailproof/system/platform/amqp"
 )
 
 // OperateParked runs do for a command that decides about parked events. Only a publisher

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/system/httpserver"
-	"mailproof/system/internal/unsubscribe"
 	"mailproof/system/mail"
-	"mailproof/system/notify/admin"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/webhook"
+	"mailproof/system/ops/admin"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/outcome/unsubscribe"
+	"mailproof/system/platform/httpserver"
 )
 
 // webhooks listens at the only address that the internet must reach: for the providers' webhooks,
@@ -48,8 +48,8 @@ func (s *service) resendWebhooks() (http.Handler, error) {
 	if s.cfg.ResendWebhookSecret == "" {
 		return nil, nil
 	}
-	h, err := webhook.New(webhook.Config{
-		Secret: s.cfg.ResendWebhookSecret, Store: s.marketingStore, Reports: webhook.Reports{DB: s.marketingPool}, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
+	h, err := resendhook.New(resendhook.Config{
+		Secret: s.cfg.ResendWebhookSecret, Store: s.marketingStore, Reports: resendhook.Reports{DB: s.marketingPool}, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
 		Suppressions: s.marketingStore, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout, Retention: s.cfg.Retention,
 		AccountFailed: s.accountFailed,
 	})

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
-	"mailproof/system/internal/readiness"
-	"mailproof/system/kafka"
-	"mailproof/system/notify/admin"
+	"mailproof/system/ops/admin"
+	"mailproof/system/ops/readiness"
+	"mailproof/system/platform/amqp"
+	"mailproof/system/platform/kafka"
 )
 
 // errNotSending is a problem of Postgres, because the sender waits for nothing else.

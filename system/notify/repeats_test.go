@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/system/contract"
-	"mailproof/system/kafka"
-	"mailproof/system/notify/bridge"
-	"mailproof/system/parked"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/intake/bridge"
+	"mailproof/system/platform/kafka"
 )
 
 // consume processes a batch as notifyd's consumer does.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/notify/dlq"
+	"mailproof/system/sending/dlq"
 )
 
 // countingQueue counts the dead letters that are fetched.

@@ -5,12 +5,12 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/lanes"
+	"mailproof/system/intake/bridge"
+	"mailproof/system/intake/request"
 	"mailproof/system/mail"
-	"mailproof/system/notify/bridge"
-	"mailproof/system/notify/request"
-	"mailproof/system/notify/webhook"
-	"mailproof/system/notify/worker"
+	"mailproof/system/notify/lanes"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/sending/worker"
 )
 
 // requestLanes are the lanes beside those of tickets and marketing. They share the tickets' connections
@@ -74,7 +74,7 @@ func (s *service) configureRequests() request.Config {
 
 func newRequests(cfg request.Config, pool *pgxpool.Pool, store *delivery.Store) *request.Service {
 	cfg.Store = store
-	cfg.Reports = webhook.Reports{DB: pool}
+	cfg.Reports = resendhook.Reports{DB: pool}
 	cfg.Holds = pool
 	return request.New(cfg)
 }

@@ -11,11 +11,11 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/unread"
-	"mailproof/system/notify/metrics"
-	"mailproof/system/notify/sweeper"
-	"mailproof/system/observe"
-	"mailproof/system/retry"
+	"mailproof/system/intake/lostevents"
+	"mailproof/system/platform/metrics"
+	"mailproof/system/platform/observe"
+	"mailproof/system/platform/retry"
+	"mailproof/system/sending/sweeper"
 )
 
 const (
@@ -33,7 +33,7 @@ type sampler struct {
 	pool    *pgxpool.Pool
 	depth   *sweeper.BrokerDepth // not shared with the sweeper, because its calls block each other
 	lag     observe.Lag
-	unread  *unread.Watch
+	unread  *lostevents.Watch
 	types   []contract.MailType
 	// panicked is called after a panic.
 	panicked func(ctx context.Context, task string, err error)
@@ -52,8 +52,8 @@ func newSampler(s *service) *sampler {
 	}
 }
 
-func (s *service) unreadWatch() *unread.Watch {
-	return &unread.Watch{DB: s.pool, Group: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic, Raise: s.alerts.Raise}
+func (s *service) unreadWatch() *lostevents.Watch {
+	return &lostevents.Watch{DB: s.pool, Group: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic, Raise: s.alerts.Raise}
 }
 
 func (s *sampler) close() {
@@ -79,12 +79,12 @@ func (s *sampler) round(ctx context.Context) {
 
 // sampleTopic compares the topic with the positions that were saved before.
 func (s *sampler) sampleTopic(ctx context.Context) {
-	var saved unread.Positions
+	var saved lostevents.Positions
 	s.sample(ctx, "database", func(ctx context.Context) (err error) {
 		saved, err = s.unread.Load(ctx)
 		return err
 	})
-	var topic unread.Topic
+	var topic lostevents.Topic
 	s.sample(ctx, "kafka", func(ctx context.Context) (err error) {
 		topic, err = s.events(ctx)
 		return err
@@ -146,19 +146,19 @@ func (s *sampler) queues(ctx context.Context) error {
 	return nil
 }
 
-func (s *sampler) events(ctx context.Context) (unread.Topic, error) {
+func (s *sampler) events(ctx context.Context) (lostevents.Topic, error) {
 	id, err := s.lag.TopicID(ctx)
 	if err != nil {
-		return unread.Topic{}, err
+		return lostevents.Topic{}, err
 	}
 	partitions, err := s.lag.Ask(ctx)
 	if err != nil {
-		return unread.Topic{}, err
+		return lostevents.Topic{}, err
 	}
 	for _, p := range partitions {
 		label := strconv.Itoa(int(p.Partition))
 		s.metrics.Sample(metrics.KafkaLag, float64(p.Lag), label)
 		s.metrics.Sample(metrics.KafkaCommitted, float64(p.Committed), label)
 	}
-	return unread.Topic{ID: id, Partitions: partitions}, nil
+	return lostevents.Topic{ID: id, Partitions: partitions}, nil
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/backlog"
-	"mailproof/system/internal/lanes"
-	"mailproof/system/notify/schedule"
+	"mailproof/system/intake/backlog"
+	"mailproof/system/notify/lanes"
+	"mailproof/system/sending/sendafter"
 )
 
 // wakes start a round of each lane's schedule ahead of its time.
@@ -37,7 +37,7 @@ func (s *service) runSchedules(ctx context.Context) {
 	gate := s.newGate()
 	running.Go(func() { gate.Run(ctx) })
 	for _, t := range s.laneTypes() {
-		lane := schedule.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Wake: s.wakes[t]}
+		lane := sendafter.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Wake: s.wakes[t]}
 		if t == contract.Marketing {
 			lane.Store = s.marketingStore
 			lane.Messages = s.marketingMessages
@@ -46,7 +46,7 @@ func (s *service) runSchedules(ctx context.Context) {
 			lane.DueBy = gate.DueBy
 			lane.AwaitRelease = s.alarm.AwaitRelease
 		}
-		running.Go(func() { schedule.Run(ctx, lane) })
+		running.Go(func() { sendafter.Run(ctx, lane) })
 	}
 }
 

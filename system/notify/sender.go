@@ -8,12 +8,12 @@ import (
 	"log/slog"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/failover"
-	"mailproof/system/internal/suppressions"
+	"mailproof/system/delivery/suppressions"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/webhook"
-	"mailproof/system/notify/worker"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/sending/failover"
+	"mailproof/system/sending/worker"
 )
 
 // connectionNames gives each attempt in progress a name of its own, so that the mail server's
@@ -73,7 +73,7 @@ func Check(cfg config.Config) error {
 	}
 	var secretErr error
 	if cfg.ResendWebhookSecret != "" {
-		if _, secretErr = webhook.New(webhook.Config{Secret: cfg.ResendWebhookSecret}); secretErr != nil {
+		if _, secretErr = resendhook.New(resendhook.Config{Secret: cfg.ResendWebhookSecret}); secretErr != nil {
 			secretErr = fmt.Errorf("%sRESEND_WEBHOOK_SECRET: %w", config.Prefix, secretErr)
 		}
 	}

@@ -10,13 +10,13 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/budget"
-	"mailproof/system/internal/smscap"
+	"mailproof/system/delivery/alerts"
 	"mailproof/system/mail"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/reconciler"
-	"mailproof/system/notify/webhook"
-	"mailproof/system/notify/worker"
+	"mailproof/system/outcome/reconciler"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/sending/budget"
+	"mailproof/system/sending/sms"
+	"mailproof/system/sending/worker"
 )
 
 // smsOrigin is one sender of SMS. Twilio has a queue and a rate for each.
@@ -57,8 +57,8 @@ func (s *service) smsSender(t contract.MailType, connections int) (mail.EmailSen
 	return sender, o.account, err
 }
 
-func (s *service) smsCaps() smscap.Caps {
-	return smscap.Caps{DB: s.pool, Countries: s.cfg.SMSCountries, Total: s.cfg.SMSDailyCap, PerRecipient: s.cfg.SMSDailyCapPerRecipient}
+func (s *service) smsCaps() sms.Caps {
+	return sms.Caps{DB: s.pool, Countries: s.cfg.SMSCountries, Total: s.cfg.SMSDailyCap, PerRecipient: s.cfg.SMSDailyCapPerRecipient}
 }
 
 // DeleteFinished also deletes the SMS that a cap refused, as far as the limit leaves room.
@@ -67,7 +67,7 @@ func (n sweeperStore) DeleteFinished(ctx context.Context, keep time.Duration, li
 	if err != nil || finished >= int64(limit) {
 		return finished, err
 	}
-	refused, err := smscap.Caps{DB: n.Pool}.DeleteRefused(ctx, keep, limit-int(finished))
+	refused, err := sms.Caps{DB: n.Pool}.DeleteRefused(ctx, keep, limit-int(finished))
 	return finished + refused, err
 }
 
@@ -125,8 +125,8 @@ func (s *service) newSMSReconciler() (r *reconciler.Reconciler, done func()) {
 
 // twilioCallbacks answers POST /webhooks/twilio.
 func (s *service) twilioCallbacks() http.Handler {
-	return webhook.Twilio{
+	return resendhook.Twilio{
 		AuthToken: s.cfg.TwilioAuthToken, URL: s.cfg.TwilioCallbackURL, KeyOf: mail.TwilioCallbackKey, OnFinal: s.smsEnded,
-		Store: s.store, Reports: webhook.Reports{DB: s.pool}, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
+		Store: s.store, Reports: resendhook.Reports{DB: s.pool}, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
 	}
 }

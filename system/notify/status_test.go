@@ -16,8 +16,8 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/bridge"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/intake/bridge"
 )
 
 type sending struct {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"mailproof/system/internal/wiring"
-	"mailproof/system/notify/alerts"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/wiring"
 )
 
 // rounds calls round after each interval until ctx ends. An error or a panic ends one

@@ -9,8 +9,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/reconciler"
-	"mailproof/system/notify/trace"
+	"mailproof/system/ops/trace"
+	"mailproof/system/outcome/reconciler"
 )
 
 // reconcile looks into UNKNOWN emails and SMS until ctx ends. Each channel has its own rounds, so that a

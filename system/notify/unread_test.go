@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"mailproof/system/internal/unread"
-	"mailproof/system/observe"
+	"mailproof/system/intake/lostevents"
+	"mailproof/system/platform/observe"
 )
 
 // sampleAnew takes a sample as a new process does.
@@ -23,7 +23,7 @@ func (s bridged) sampleAnew(t *testing.T, id string, partitions ...observe.Parti
 	watch := s.unreadWatch()
 	saved, err := watch.Load(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, watch.Sample(t.Context(), saved, unread.Topic{ID: id, Partitions: partitions}))
+	require.NoError(t, watch.Sample(t.Context(), saved, lostevents.Topic{ID: id, Partitions: partitions}))
 }
 
 // deletedAlerts returns the telling words of each alert about the service's topic.

@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/bounce"
-	"mailproof/system/internal/wiring"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/metrics"
+	"mailproof/system/outcome/bounce"
+	"mailproof/system/platform/metrics"
+	"mailproof/system/wiring"
 )
 
 // The provider sends several webhooks for each email of a campaign. The database answers none of

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 // Config of a relay. Zero values take the default named at each field.

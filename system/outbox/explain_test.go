@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/explaintest"
+	"mailproof/system/testkit/explaintest"
 )
 
 // No statement of the relay reads the whole table, however many published rows

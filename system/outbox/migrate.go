@@ -4,7 +4,7 @@ import (
 	"context"
 	"embed"
 
-	"mailproof/system/migrate"
+	"mailproof/system/platform/migrate"
 )
 
 //go:embed migrations/*.sql

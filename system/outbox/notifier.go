@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 // channel that the relay listens on.

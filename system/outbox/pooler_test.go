@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/pgsession"
 )
 
 // TRAP-2-9: through a transaction pooler no session is opened, so that nobody believes to hold a

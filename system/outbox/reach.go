@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"mailproof/system/failpoint"
-	"mailproof/system/internal/handover"
-	"mailproof/system/retry"
+	"mailproof/system/platform/failpoint"
+	"mailproof/system/platform/handover"
+	"mailproof/system/platform/retry"
 )
 
 // probeTimeout includes the connection and its login.

@@ -14,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/system/failpoint"
-	"mailproof/system/internal/handover"
-	"mailproof/system/internal/kafkaclient"
-	"mailproof/system/kafka"
-	"mailproof/system/retry"
+	"mailproof/system/platform/failpoint"
+	"mailproof/system/platform/handover"
+	"mailproof/system/platform/kafka"
+	"mailproof/system/platform/kafka/kafkaclient"
+	"mailproof/system/platform/retry"
 )
 
 // Crash points between two steps: read → produced → acknowledged → marked, and the end of an event

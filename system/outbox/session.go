@@ -13,8 +13,8 @@ import (
 
 	"mailproof/system/internal/pgsettings"
 	"mailproof/system/internal/readonly"
-	"mailproof/system/pgsession"
-	"mailproof/system/retry"
+	"mailproof/system/platform/pgsession"
+	"mailproof/system/platform/retry"
 )
 
 // session is the relay's own connection. While it lives and has locked, it

@@ -11,10 +11,10 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/holds"
 	"mailproof/system/delivery/rowmodel"
-	"mailproof/system/internal/holds"
+	"mailproof/system/delivery/wakeup"
 	"mailproof/system/internal/intake"
-	"mailproof/system/notify/wakeup"
 )
 
 // This file is the store as the bridge uses it. The key of a request is the id of its booking.

@@ -11,8 +11,8 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/rowmodel"
-	"mailproof/system/notify/alerts"
 )
 
 // record is a row of the model, with the times and names that the model leaves out.

@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"mailproof/fakes/base"
-	"mailproof/fakes/control"
+	"mailproof/fakes/internal/control"
 	"mailproof/fakes/internal/shared"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"

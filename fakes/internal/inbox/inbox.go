@@ -19,7 +19,7 @@ import (
 	"strings"
 
 	"mailproof/fakes/base"
-	"mailproof/fakes/control"
+	"mailproof/fakes/internal/control"
 	"mailproof/fakes/internal/shared"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/providers"

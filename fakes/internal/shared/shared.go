@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"mailproof/fakes/control"
+	"mailproof/fakes/internal/control"
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"mailproof/harness/internal/wire"
+	"mailproof/harness/wire"
 )
 
 // kafkaSession knows what the responses of a connection answer: they come in the order

@@ -31,7 +31,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"mailproof/harness/internal/wire"
+	"mailproof/harness/wire"
 )
 
 // Protocol passes the messages of one connection until a side closes it: [Postgres],

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"mailproof/harness/internal/wire"
+	"mailproof/harness/wire"
 )
 
 // session is one client's connection and the one to the server behind it.

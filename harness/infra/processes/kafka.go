@@ -12,7 +12,7 @@ import (
 	"mailproof/harness/infra/guardian"
 	broker "mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/ports"
-	"mailproof/harness/internal/runas"
+	"mailproof/harness/infra/runas"
 )
 
 // startKafka starts one process that is broker and controller.

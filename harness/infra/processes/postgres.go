@@ -13,7 +13,7 @@ import (
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/infra/ports"
 	server "mailproof/harness/infra/postgres"
-	"mailproof/harness/internal/runas"
+	"mailproof/harness/infra/runas"
 )
 
 func startPostgres(ctx context.Context, e *environment, choose *ports.Chooser) (*server.Server, error) {

@@ -26,8 +26,8 @@ import (
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/infra/ports"
 	cluster "mailproof/harness/infra/rabbitmq"
+	"mailproof/harness/infra/runas"
 	"mailproof/harness/infra/setup"
-	"mailproof/harness/internal/runas"
 )
 
 const (

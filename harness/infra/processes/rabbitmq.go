@@ -19,7 +19,7 @@ import (
 	"mailproof/harness/infra/internal/erlangvm"
 	"mailproof/harness/infra/ports"
 	cluster "mailproof/harness/infra/rabbitmq"
-	"mailproof/harness/internal/runas"
+	"mailproof/harness/infra/runas"
 )
 
 // rabbitmq is a cluster of processes that share a port mapper of their own.

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
+	"mailproof/system/intake/campaign"
 	"mailproof/system/mail"
-	"mailproof/system/notify/campaign"
 )
 
 // dryRun answers as notifyd does over HTTP.

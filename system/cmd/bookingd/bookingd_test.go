@@ -23,8 +23,8 @@ import (
 	"mailproof/internal/testwait"
 	"mailproof/system/booking"
 	"mailproof/system/contract"
-	"mailproof/system/envconfig"
-	"mailproof/system/kafka"
+	"mailproof/system/platform/envconfig"
+	"mailproof/system/platform/kafka"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}

@@ -6,11 +6,11 @@ import (
 	"net"
 	"time"
 
-	"mailproof/system/envconfig"
-	"mailproof/system/httpserver"
-	"mailproof/system/kafka"
 	"mailproof/system/outbox"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/envconfig"
+	"mailproof/system/platform/httpserver"
+	"mailproof/system/platform/kafka"
+	"mailproof/system/platform/pgsession"
 )
 
 const prefix = "BOOKINGD_"

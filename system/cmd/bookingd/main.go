@@ -18,9 +18,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/booking"
-	"mailproof/system/envconfig"
-	"mailproof/system/failpoint"
-	"mailproof/system/terminal"
+	"mailproof/system/platform/envconfig"
+	"mailproof/system/platform/failpoint"
+	"mailproof/system/platform/terminal"
 )
 
 func main() {

@@ -10,12 +10,12 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
+	"mailproof/internal/duration"
 	"mailproof/system/booking"
-	"mailproof/system/duration"
-	"mailproof/system/failpoint"
-	"mailproof/system/outbox/outboxcmd"
-	"mailproof/system/parked"
-	"mailproof/system/parked/parkedcmd"
+	"mailproof/system/delivery/parked"
+	"mailproof/system/ops/outboxcmd"
+	"mailproof/system/ops/parkedcmd"
+	"mailproof/system/platform/failpoint"
 )
 
 // openForCommand reads the environment of the service and connects.

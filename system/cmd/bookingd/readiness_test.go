@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/booking"
-	"mailproof/system/httpserver"
+	"mailproof/system/platform/httpserver"
 )
 
 func TestReadinessGivesNoReasonWithoutTheToken(t *testing.T) {

@@ -16,12 +16,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/booking"
-	"mailproof/system/httpserver"
 	"mailproof/system/internal/outcomes"
 	"mailproof/system/internal/pgsettings"
-	"mailproof/system/observe"
 	"mailproof/system/outbox"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/httpserver"
+	"mailproof/system/platform/observe"
+	"mailproof/system/platform/pgsession"
 )
 
 const (

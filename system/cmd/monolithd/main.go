@@ -18,15 +18,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/system/envconfig"
-	"mailproof/system/failpoint"
-	"mailproof/system/internal/bounce"
-	"mailproof/system/internal/failover"
-	"mailproof/system/internal/mailcmd"
 	"mailproof/system/monolith"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/notify/logging"
-	"mailproof/system/terminal"
+	"mailproof/system/ops/mailcmd"
+	"mailproof/system/outcome/bounce"
+	"mailproof/system/platform/envconfig"
+	"mailproof/system/platform/failpoint"
+	"mailproof/system/platform/logging"
+	"mailproof/system/platform/terminal"
+	"mailproof/system/sending/dlq"
+	"mailproof/system/sending/failover"
 )
 
 func main() {

@@ -11,7 +11,7 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/trace"
+	"mailproof/system/ops/trace"
 )
 
 // awaitBounce waits until the email's report is stored and its event is in Kafka.

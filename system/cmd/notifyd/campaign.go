@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/unsubscribe"
-	"mailproof/system/internal/wiring"
+	"mailproof/system/intake/campaign"
 	"mailproof/system/mail"
 	"mailproof/system/notify"
-	"mailproof/system/notify/campaign"
 	"mailproof/system/notify/config"
+	"mailproof/system/outcome/unsubscribe"
+	"mailproof/system/wiring"
 )
 
 func campaignCommand(out io.Writer) *cobra.Command {

@@ -18,7 +18,7 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/system/contract"
-	"mailproof/system/notify/campaign"
+	"mailproof/system/intake/campaign"
 )
 
 func reader(i int) string { return fmt.Sprintf("reader%d@example.test", i) }

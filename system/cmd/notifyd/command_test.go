@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/envconfig"
 	"mailproof/system/notify/config"
+	"mailproof/system/platform/envconfig"
 )
 
 func run(t *testing.T, args ...string) (string, error) {

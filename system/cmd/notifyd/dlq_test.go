@@ -15,7 +15,7 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/system/contract"
-	"mailproof/system/notify/dlq"
+	"mailproof/system/sending/dlq"
 )
 
 func (p *place) dlq(into any, args ...string) {

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"mailproof/fakes/smtp"
-	"mailproof/system/kafka"
+	"mailproof/system/platform/kafka"
 )
 
 // Half-sent requests take no file that a ticket needs.

@@ -29,9 +29,9 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
-	"mailproof/system/internal/wiring"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
+	"mailproof/system/wiring"
 )
 
 // The tests run the binary as a process against a real Postgres, RabbitMQ and

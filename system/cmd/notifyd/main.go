@@ -19,13 +19,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/system/failpoint"
-	"mailproof/system/internal/bounce"
-	"mailproof/system/internal/mailcmd"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/logging"
-	"mailproof/system/terminal"
+	"mailproof/system/ops/mailcmd"
+	"mailproof/system/outcome/bounce"
+	"mailproof/system/platform/failpoint"
+	"mailproof/system/platform/logging"
+	"mailproof/system/platform/terminal"
 )
 
 func main() {

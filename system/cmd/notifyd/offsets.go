@@ -11,8 +11,8 @@ import (
 
 	"mailproof/internal/plural"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/offsets"
-	"mailproof/system/observe"
+	"mailproof/system/ops/offsets"
+	"mailproof/system/platform/observe"
 )
 
 func offsetsCommand(out io.Writer) *cobra.Command {

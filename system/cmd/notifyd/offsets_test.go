@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/notify/offsets"
-	"mailproof/system/observe"
+	"mailproof/system/ops/offsets"
+	"mailproof/system/platform/observe"
 )
 
 func TestOffsetsNameTheEventsThatWereDeletedUnread(t *testing.T) {

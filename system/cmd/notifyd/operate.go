@@ -10,14 +10,14 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
+	"mailproof/system/delivery/retention"
 	"mailproof/system/internal/erase"
-	"mailproof/system/internal/failover"
-	"mailproof/system/internal/mailcmd"
-	"mailproof/system/internal/purge"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/outbox/outboxcmd"
+	"mailproof/system/ops/mailcmd"
+	"mailproof/system/ops/outboxcmd"
+	"mailproof/system/sending/dlq"
+	"mailproof/system/sending/failover"
 )
 
 func mailCommands(out io.Writer) []*cobra.Command {
@@ -55,7 +55,7 @@ func (s rowStore) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase
 
 func withPurger(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, mailcmd.Purge) error) error {
 	return withRowStore(ctx, cfg, log, func(ctx context.Context, s rowStore) error {
-		return do(ctx, purge.Purger{DB: s.pool, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, Parked: true}.All)
+		return do(ctx, retention.Purger{DB: s.pool, Retention: cfg.Retention, Timeout: cfg.StatementTimeout, Parked: true}.All)
 	})
 }
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/system/delivery/parked"
 	"mailproof/system/notify"
-	"mailproof/system/parked"
-	"mailproof/system/parked/parkedcmd"
+	"mailproof/system/ops/parkedcmd"
 )
 
 func parkedCommand(out io.Writer) *cobra.Command {

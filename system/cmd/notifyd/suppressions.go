@@ -17,13 +17,13 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
+	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/address"
-	"mailproof/system/internal/suppressions"
-	"mailproof/system/internal/wiring"
+	"mailproof/system/delivery/suppressions"
+	"mailproof/system/intake/campaign"
 	"mailproof/system/notify"
-	"mailproof/system/notify/campaign"
 	"mailproof/system/notify/config"
+	"mailproof/system/wiring"
 )
 
 // suppressionBatch is how many addresses one statement writes.

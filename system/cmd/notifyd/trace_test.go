@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/smtp"
-	"mailproof/system/notify/trace"
+	"mailproof/system/ops/trace"
 )
 
 // follow pastes the command that trace advises and that has the words into a shell without $USER.

@@ -18,8 +18,8 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/intake/campaign"
 	"mailproof/system/internal/erase"
-	"mailproof/system/notify/campaign"
 )
 
 // linkIn returns the link to unsubscribe of the email that the mail server has under a key.

@@ -13,7 +13,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/trace"
+	"mailproof/system/ops/trace"
 )
 
 // What the provider tells of emails that it has taken is seen by whoever asks for

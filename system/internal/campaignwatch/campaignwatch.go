@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/delivery"
-	"mailproof/system/notify/alerts"
+	"mailproof/system/delivery/alerts"
 )
 
 // A campaign is failing if its DEAD emails exceed both limits.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"mailproof/system/internal/address"
+	"mailproof/system/contract/address"
 )
 
 // Person is the email addresses and phone numbers of one person.

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/system/delivery"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/sweeper"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/sending/sweeper"
 )
 
 // Store implements [sweeper.Store].

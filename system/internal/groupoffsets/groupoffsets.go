@@ -23,7 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 const (

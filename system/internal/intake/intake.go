@@ -14,12 +14,12 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/failpoint"
-	"mailproof/system/internal/rounds"
-	"mailproof/system/notify/alerts"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/notify/logging"
-	"mailproof/system/notify/metrics"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/platform/failpoint"
+	"mailproof/system/platform/keybatch"
+	"mailproof/system/platform/logging"
+	"mailproof/system/platform/metrics"
+	"mailproof/system/sending/dlq"
 )
 
 // Crash points, each after a commit.
@@ -155,7 +155,7 @@ func (in Intake) store(ctx context.Context, batch []*entry, now time.Time) error
 	}
 	for _, round := range plan.Rounds {
 		var requests, cancellations []*entry
-		for _, e := range rounds.Pick(batch, round) {
+		for _, e := range keybatch.Pick(batch, round) {
 			if e.Cancel {
 				cancellations = append(cancellations, e)
 			} else {
@@ -180,7 +180,7 @@ type identity struct {
 	digest string
 }
 
-func planRounds(batch []*entry) (rounds.Plan, error) {
+func planRounds(batch []*entry) (keybatch.Plan, error) {
 	eventsOfKey := make(map[string]int, len(batch))
 	for _, e := range batch {
 		eventsOfKey[e.Request.Key]++
@@ -193,11 +193,11 @@ func planRounds(batch []*entry) (rounds.Plan, error) {
 		}
 		digest, err := e.Request.Digest()
 		if err != nil {
-			return rounds.Plan{}, fmt.Errorf("request %s: %w", e.Request.Key, err)
+			return keybatch.Plan{}, fmt.Errorf("request %s: %w", e.Request.Key, err)
 		}
 		identities[i].digest = string(digest)
 	}
-	return rounds.Of(identities, func(id identity) []string { return []string{id.key} }), nil
+	return keybatch.Of(identities, func(id identity) []string { return []string{id.key} }), nil
 }
 
 func (in Intake) storeRequests(ctx context.Context, entries []*entry, now time.Time) error {
@@ -253,7 +253,7 @@ func (in Intake) storeCancellations(ctx context.Context, entries []*entry) error
 }
 
 // answerRepeats gives each repeat the outcome of its original, and the state in which the events before it have left its key.
-func answerRepeats(batch []*entry, plan rounds.Plan) {
+func answerRepeats(batch []*entry, plan keybatch.Plan) {
 	latest := make(map[string]*entry, len(batch))
 	for i, e := range batch {
 		original := batch[plan.Original[i]]

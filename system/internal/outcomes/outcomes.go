@@ -16,7 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/system/booking"
 	"mailproof/system/contract"
-	"mailproof/system/explaintest"
+	"mailproof/system/testkit/explaintest"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: booking.Migrate}

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 const (

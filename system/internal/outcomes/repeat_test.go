@@ -13,7 +13,7 @@ import (
 
 	"mailproof/system/booking"
 	"mailproof/system/contract"
-	"mailproof/system/explaintest"
+	"mailproof/system/testkit/explaintest"
 )
 
 func (s shop) newRepeater() *Repeater {

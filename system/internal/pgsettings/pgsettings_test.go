@@ -17,8 +17,8 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
 	"mailproof/system/internal/pgsettings"
-	"mailproof/system/migrate"
-	"mailproof/system/pgsession"
+	"mailproof/system/platform/migrate"
+	"mailproof/system/platform/pgsession"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/system/delivery"
-	"mailproof/system/retry"
+	"mailproof/system/platform/retry"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
+	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/address"
 )
 
 // Query is what a person typed. It is always tried as a key and a booking too, which may look like anything.

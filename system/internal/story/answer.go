@@ -12,10 +12,10 @@ import (
 	"mailproof/internal/plural"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/sendings"
-	"mailproof/system/internal/smscap"
-	"mailproof/system/notify/dlq"
-	"mailproof/system/notify/webhook"
+	"mailproof/system/delivery/sendagain"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/sending/dlq"
+	"mailproof/system/sending/sms"
 )
 
 // Tones of an answer, as the page's style.css names them.
@@ -35,7 +35,7 @@ type Facts struct {
 	Row                    delivery.Row
 	Attempts               []Attempt
 	Audit                  []dlq.Entry
-	Reports                []webhook.Report
+	Reports                []resendhook.Report
 	DeliveredAt            *time.Time
 	DeliveredDespiteBounce bool
 }
@@ -54,7 +54,7 @@ func (m Facts) Answer() Answer {
 		return m.sentAnswer()
 	case delivery.Dead:
 		a := Answer{Bad, "No", m.whyGivenUp() + " It waits for an operator.", reply}
-		if name := smscap.Of(r); name != "" {
+		if name := sms.Of(r); name != "" {
 			a.Text, a.Reply = "It was not sent, because of a limit on SMS: "+name+".", ""
 		}
 		if m.IsDiscarded() {
@@ -89,7 +89,7 @@ func (m Facts) sentAnswer() Answer {
 	r := m.Row
 	for _, a := range reportAnswers {
 		for _, report := range m.Reports {
-			ofOtherCopy := m.DeliveredDespiteBounce && sendings.IsBounce(report.Event)
+			ofOtherCopy := m.DeliveredDespiteBounce && sendagain.IsBounce(report.Event)
 			if report.Event == a.event && !ofOtherCopy {
 				return Answer{a.tone, a.short, a.text, report.Reason}
 			}

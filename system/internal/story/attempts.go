@@ -12,8 +12,8 @@ import (
 
 	"mailproof/internal/plural"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/failover"
 	"mailproof/system/mail"
+	"mailproof/system/sending/failover"
 )
 
 // The outcomes in table failed_attempts.

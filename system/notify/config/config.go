@@ -24,13 +24,13 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/envconfig"
-	"mailproof/system/internal/budget"
-	"mailproof/system/internal/failover"
-	"mailproof/system/internal/smscap"
-	"mailproof/system/internal/wiring"
-	"mailproof/system/kafka"
 	smtp "mailproof/system/mail"
+	"mailproof/system/platform/envconfig"
+	"mailproof/system/platform/kafka"
+	"mailproof/system/sending/budget"
+	"mailproof/system/sending/failover"
+	"mailproof/system/sending/sms"
+	"mailproof/system/wiring"
 )
 
 // Prefix starts the name of each variable.
@@ -246,7 +246,7 @@ func (c Config) checkLanes(bad report) {
 	if c.ProviderDailyReserve > 0 && c.ProviderDailyReserve >= c.ProviderDailyQuota {
 		bad("PROVIDER_DAILY_RESERVE", "is %d, must be below %sPROVIDER_DAILY_QUOTA = %d", c.ProviderDailyReserve, Prefix, c.ProviderDailyQuota)
 	}
-	if err := smscap.CheckCountries(c.SMSCountries); err != nil {
+	if err := sms.CheckCountries(c.SMSCountries); err != nil {
 		bad("SMS_COUNTRIES", "%w", err)
 	}
 	if c.Reconciler != "on" && c.Reconciler != "off" {

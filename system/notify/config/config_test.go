@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/envconfig"
+	"mailproof/system/platform/envconfig"
 )
 
 func good() map[string]string {

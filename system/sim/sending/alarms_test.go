@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/system/notify/alerts"
+	"mailproof/system/delivery/alerts"
 )
 
 // checkAlarms finds a gauge or an alert that calls a provider failed, although that would have accepted new emails all

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
+	"mailproof/system/platform/amqp"
 )
 
 // broker is RabbitMQ. It speaks as much of AMQP 0-9-1 as a consumer needs, so that the real consumers run with

@@ -10,7 +10,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/alerts"
+	"mailproof/system/delivery/alerts"
 )
 
 // connectionLimits has the ways in which a server enforces a limit.

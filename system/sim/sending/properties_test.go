@@ -7,7 +7,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/alerts"
+	"mailproof/system/delivery/alerts"
 )
 
 // The properties.

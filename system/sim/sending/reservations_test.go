@@ -8,7 +8,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/polling"
+	"mailproof/system/monolith/polling"
 )
 
 // reservation is one monolithd's row of the table email_reservations. world.mu guards it.

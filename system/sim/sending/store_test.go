@@ -11,8 +11,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/rowmodel"
-	"mailproof/system/internal/budget"
-	"mailproof/system/internal/overdue"
+	"mailproof/system/sending/budget"
+	"mailproof/system/sending/lanelate"
 )
 
 // email is a customer's email: its row, and what the servers saw of it. world.mu guards it.
@@ -277,8 +277,8 @@ func (s store) choice(context.Context) (choice string, _ error) {
 }
 
 // longestWaits is the statement of package overdue.
-func (s store) longestWaits(context.Context) (overdue.Waits, error) {
-	longest := overdue.Waits{}
+func (s store) longestWaits(context.Context) (lanelate.Waits, error) {
+	longest := lanelate.Waits{}
 	s.statement(func() {
 		for _, e := range s.w.emails {
 			waits := e.row.Status.Waiting() && (e.delayCounts || e.due <= s.w.now())

@@ -8,7 +8,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/notify/alerts"
+	"mailproof/system/delivery/alerts"
 )
 
 // notAllowed is Postfix's reply to a client that its allow-list lacks. Only an email can probe that.

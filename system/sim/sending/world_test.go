@@ -13,13 +13,13 @@ import (
 
 	"github.com/google/uuid"
 
-	"mailproof/system/amqp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery/rowmodel"
-	"mailproof/system/internal/budget"
-	"mailproof/system/internal/polling"
-	"mailproof/system/internal/tcp"
-	"mailproof/system/notify/wakeup"
+	"mailproof/system/delivery/wakeup"
+	"mailproof/system/monolith/polling"
+	"mailproof/system/platform/amqp"
+	"mailproof/system/platform/tcp"
+	"mailproof/system/sending/budget"
 )
 
 const (

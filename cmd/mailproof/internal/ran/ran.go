@@ -34,9 +34,9 @@ var countersSource []byte
 
 // emailPath are the packages that an email passes through.
 var emailPath = []string{
-	"system/booking", "system/outbox", "system/kafka", "system/notify/bridge", "system/amqp", "system/notify/worker",
-	"system/mail", "system/delivery", "system/notify/reconciler", "system/notify/webhook", "system/notify/dlq",
-	"system/notify/campaign", "system/monolith",
+	"system/booking", "system/outbox", "system/platform/kafka", "system/intake/bridge", "system/platform/amqp", "system/sending/worker",
+	"system/mail", "system/delivery", "system/outcome/reconciler", "system/outcome/resendhook", "system/sending/dlq",
+	"system/intake/campaign", "system/monolith",
 }
 
 // File is a source file of the services.
@@ -86,7 +86,7 @@ func filesOf(ctx context.Context, programs ...string) (files []string, err error
 	out, err := goCommand(ctx, append([]string{"list", "-deps", "-f", format}, programs...)...)
 	for file := range strings.FieldsSeq(string(out)) {
 		// Package failpoint has other files in a build with crash points.
-		if strings.HasPrefix(file, module+"system/") && !strings.HasPrefix(file, module+"system/failpoint/") {
+		if strings.HasPrefix(file, module+"system/") && !strings.HasPrefix(file, module+"system/platform/failpoint/") {
 			files = append(files, strings.TrimPrefix(file, module))
 		}
 	}

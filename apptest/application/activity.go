@@ -1,0 +1,117 @@
+//go:build linux
+
+package application
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/prometheus/procfs"
+
+	"mailproof/harness/evidence"
+	"mailproof/harness/wire"
+)
+
+// Activity is what a process did from the call of [System.WatchActivity] on.
+type Activity struct {
+	Process string `json:"process"`
+	From    int64  `json:"from"` // monotonic ns
+	// Requests names the first different ones that it made at the services. Proxied is false if they are not seen.
+	Requests []string `json:"requests,omitempty"`
+	Proxied  bool     `json:"proxied,omitempty"`
+	// Running is true if it runs now. Asleep is true if none of its threads and children has woken up.
+	Running bool `json:"running,omitempty"`
+	Asleep  bool `json:"asleep,omitempty"`
+}
+
+// Limits of the requests of an [Activity], and of the connections whose process is remembered.
+const maxActivityRequests, maxActivityOwners = 4, 4096
+
+// activityLog collects the activities of all processes.
+type activityLog struct {
+	system  *System
+	from    int64
+	wakeups map[string]uint64 // at the beginning
+
+	mu       sync.Mutex
+	owners   map[wire.Conn]*Process
+	requests map[string][]string
+}
+
+// WatchActivity begins to note what each process does, and forgets what was noted before. That slows each new
+// connection to a service a little, so it is meant for the time in which a missing email is awaited.
+func (s *System) WatchActivity() {
+	log := &activityLog{
+		system: s, from: evidence.Now(), wakeups: s.wakeupsByProcess(),
+		owners: map[wire.Conn]*Process{}, requests: map[string][]string{},
+	}
+	s.activity.Store(log)
+	if s.watch != nil {
+		s.watch.activity.Store(log)
+	}
+}
+
+// note does nothing for a nil log.
+func (l *activityLog) note(step wire.Step) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p, known := l.owners[step.Conn]
+	if !known {
+		if len(l.owners) >= maxActivityOwners {
+			clear(l.owners)
+		}
+		p, _ = l.system.Owner(step.Conn.Client.String())
+		l.owners[step.Conn] = p
+	}
+	if p == nil {
+		return
+	}
+	if seen := l.requests[p.name]; len(seen) < maxActivityRequests && !slices.Contains(seen, step.Name) {
+		l.requests[p.name] = append(seen, step.Name)
+	}
+}
+
+// Activities has one for each process, and none before [System.WatchActivity].
+func (s *System) Activities() (all []Activity) {
+	log := s.activity.Load()
+	if log == nil {
+		return nil
+	}
+	wakeups := s.wakeupsByProcess()
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	for _, p := range s.Processes() {
+		life := p.current()
+		all = append(all, Activity{
+			Process: p.name, From: log.from, Requests: slices.Clone(log.requests[p.name]), Proxied: s.watch != nil,
+			Running: life != nil && life.Running(), Asleep: wakeups[p.name] != 0 && wakeups[p.name] == log.wakeups[p.name],
+		})
+	}
+	return all
+}
+
+// wakeupsByProcess is [System.Wakeups] for each process that runs.
+func (s *System) wakeupsByProcess() map[string]uint64 {
+	all := map[string]uint64{}
+	for _, p := range s.Processes() {
+		if life := p.current(); life != nil && life.Running() {
+			for _, member := range families(life.PID())[life.PID()] {
+				all[p.name] += wakeupsOf(member.PID)
+			}
+		}
+	}
+	return all
+}
+
+func wakeupsOf(pid int) (n uint64) {
+	threads, _ := procfs.AllThreads(pid) // none, if it has ended
+	for _, thread := range threads {
+		if status, err := thread.NewStatus(); err == nil {
+			n += uint64(thread.PID) + status.TotalCtxtSwitches()
+		}
+	}
+	return n
+}

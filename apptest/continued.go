@@ -1,0 +1,69 @@
+package apptest
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"mailproof/apptest/facts"
+	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
+	"mailproof/harness/faults"
+)
+
+// maxFreshCopies is how often a fault goes on after the application has stopped sending.
+const maxFreshCopies = 3
+
+// continueAfterStops breaks on fresh copies the steps and services that a stop has hidden, and adds these runs to the first.
+func (t *tester) continueAfterStops(ctx context.Context, f Fault, first *facts.Record) error {
+	for last := first; f.fresh < maxFreshCopies; {
+		var more bool
+		f.settled, more = judge.Settle(t.model, last, f.settled)
+		if !more {
+			break
+		}
+		f.fresh++
+		t.Progress("the sending has stopped: goes on with a fresh copy")
+		next, err := t.runToVerdict(ctx, &f)
+		if err != nil {
+			return err
+		}
+		if next.Skipped != "" || next.Breaks == nil {
+			first.Seconds += next.Seconds
+			break
+		}
+		// What the fresh copy has tried, or has left untried for its own reason, is no gap of the run before.
+		last.Breaks.Cases = slices.DeleteFunc(last.Breaks.Cases, func(c faults.Case) bool {
+			same := func(again faults.Case) bool { return again.Label == c.Label && again.Rejected == c.Rejected }
+			return c.Untried != "" && slices.ContainsFunc(next.Breaks.Cases, same)
+		})
+		first.Continued = append(first.Continued, Record(*next))
+		last = next
+	}
+	if n := len(first.Continued); n > 0 {
+		first.Notes = append(first.Notes, fmt.Sprintf("The application stopped sending, so the fault went on with a fresh copy of it. Fresh copies: %d of at most %d.", n, maxFreshCopies))
+	}
+	return nil
+}
+
+// continueAfterStoring adds the run of a fault at its second moment, [faults.Kind.AfterStoring]. That needs a fresh copy:
+// the first moment may have left a sender that waits for a lease, or a workload of which no email is left.
+func (t *tester) continueAfterStoring(ctx context.Context, f Fault, first *facts.Record) error {
+	tookEffect := first.Skipped == "" && first.Witness != ""
+	if f.kind.AfterStoring == nil || !tookEffect {
+		return nil
+	}
+	f.kind.Make = f.kind.AfterStoring
+	f.dir = filepath.Join(f.Name, record.AfterStoringFolder)
+	t.Progress("goes on with a fresh copy, for the moment after an email is stored")
+	second, err := t.runToVerdict(ctx, &f)
+	if err != nil {
+		return err
+	}
+	if second.Witness != "" {
+		second.Witness = "after the email was stored: " + second.Witness
+	}
+	first.Continued = append(first.Continued, Record(*second))
+	return nil
+}

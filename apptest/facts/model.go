@@ -1,0 +1,484 @@
+package facts
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"mailproof/apptest/application"
+	"mailproof/apptest/record"
+)
+
+// Model is what follows from the runs without a fault: who gets which emails, and what is usual.
+type Model struct {
+	record.Settings
+	Baseline []record.Known
+	// InRequest is true if each order ends only after an email of its customer has arrived.
+	InRequest bool
+	// Turns says for each run when a recipient's first email began.
+	Turns map[string][2]int64
+	// Usual are the emails of each customer. typical is their number for a customer whom no run
+	// without a fault had.
+	Usual   map[string][]Promise
+	typical int
+	// IsStaff holds the recipients that are no customers, such as a constant Bcc.
+	IsStaff map[string]bool
+	// usualUnpromised are the emails of the first run to others than customers.
+	usualUnpromised []*Email
+	fixedSubjects   map[string][]string // of such a recipient, if both runs have the same, each once
+	// Cancelled customers ordered, but expect did not list them.
+	Cancelled map[string]bool
+	// Kinds are those of the customers' emails; varying those whose subject differs from run to run.
+	Kinds, varying []Kind
+	// Merged kinds come in changing numbers, as digests do. lone ones go to a single recipient among many.
+	Merged, lone []Kind
+	// Later kinds come when the clock is moved. Of these, Reminders go to customers who had an email
+	// before; the recipients of the others are tomorrow's.
+	Later, Reminders []Kind
+	tomorrow         map[string]bool
+	// Accompanied is true if emails of customers also go to somebody else.
+	Accompanied bool
+	// owner is the only customer who gets a subject or a text.
+	owner map[string]string
+	// What customers do without a fault: share an email, get one whose headers or text name only another
+	// customer, get all the same email, get a subject twice.
+	share, toOthers, nameOthers, alike, repeatsSubject bool
+	// Texts are those of all emails, also of reminders.
+	Texts texts
+	// FaultFreeRuns are those without a fault, with their reminders.
+	FaultFreeRuns   []*Record
+	AloneEmails     []*Email // of the single orders, if their content was kept
+	UsualContent    func() *UsualContent
+	usualReferences func() []Reference
+	// Uneven are the emails that only one of the runs had.
+	Uneven [2][]Promise
+
+	// UsuallyUnserved are the requests that the fake lacks, although the application works without them.
+	UsuallyUnserved []string
+	Opened          opened
+	Controls        record.Controls
+	newcomers       newcomers
+
+	Transport     string
+	usualParallel int           // max number of emails in progress at the same time
+	Workload      time.Duration // the longest
+	LongestOrder  time.Duration
+	Latency       time.Duration // from the first order to the first email
+	Delay         time.Duration // so far the clock must be moved before the emails come
+	scheduled     int           // what pending still counts at the end, such as jobs for the next day
+	backoff       time.Duration // the part of Within that [Model.WithBackoff] has added
+}
+
+// Promise is an email that a recipient must or may get.
+type Promise struct {
+	Recipient, Subject string
+	kind               Kind
+	// mark and Form are the Mark and the shape of the text, if each run has the same.
+	mark, Form   string
+	FixedSubject bool // each run has this subject
+	named        bool // expect says the subject
+	twin         bool // another promise has the same subject and text
+	Optional     bool
+	second       bool // it is for the second order of a returning customer
+}
+
+// AnyEmail is what is promised to a customer of whom nothing else is known.
+func AnyEmail(recipient string) Promise { return Promise{Recipient: recipient, kind: AnyWords} }
+
+// ModelOf works with no, one or two runs.
+func ModelOf(l record.Learned) *Model {
+	m := &Model{
+		Settings: l.Settings, Baseline: l.Baseline, InRequest: l.Settings.Order, Turns: map[string][2]int64{},
+		Usual: map[string][]Promise{}, typical: 1,
+		IsStaff: map[string]bool{}, Cancelled: map[string]bool{}, owner: map[string]string{}, tomorrow: map[string]bool{},
+	}
+	m.FaultFreeRuns, m.UsualContent = RecordsOf(l.Runs), sync.OnceValue(m.learnContent)
+	m.usualReferences = sync.OnceValue(m.learnReferences)
+	if len(l.Runs) == 0 {
+		return m
+	}
+	var runs [2]map[string][]*Email
+	for i := range runs {
+		r := RecordsOf(l.Runs)[min(i, len(l.Runs)-1)].Unswept()
+		m.measure(r)
+		runs[i] = m.EmailsOf(r)
+		m.noteTurns(i, r, runs[i])
+	}
+	m.Texts = textsOf(l.Runs)
+	m.findStaff(runs)
+	for i := range runs {
+		m.keepCustomers(RecordsOf(l.Runs)[min(i, len(l.Runs)-1)], runs[i])
+	}
+	m.findPromises(runs)
+	m.findKinds()
+	m.findNewcomers(l.Runs[0].Orders)
+	m.findUnpromised(m.EmailsOf(m.FaultFreeRuns[0].Unswept()), m.EmailsOf(m.FaultFreeRuns[min(1, len(l.Runs)-1)].Unswept()))
+	m.findOwners()
+	m.findAloneEmails(l)
+	m.findLater(RecordsOf(l.Runs)[len(l.Runs)-1])
+	m.learnOpens(RecordsOf(l.Runs))
+	for _, r := range l.Runs {
+		m.Controls = *cmp.Or(r.Controls, &m.Controls)
+	}
+	return m
+}
+
+// Limit is a value of allow.
+type Limit = application.Limit
+
+// NoLimit allows any number.
+const NoLimit = application.Any
+
+// MaxFailedOrders has no limit unless the file sets one.
+func (m *Model) MaxFailedOrders() Limit { return *cmp.Or(m.Allow.FailedOrders, new(application.Any)) }
+
+// NamesCustomers reports whether the file has order or expect.
+func (m *Model) NamesCustomers() bool { return m.Order || m.Expect }
+
+// Unswept is a run without a fault, but without what moving the clock has caused by the way.
+func (r Record) Unswept() *Record {
+	r.Rows, _ = r.split()
+	r.Steps = slices.DeleteFunc(slices.Clone(r.Steps), func(s record.Step) bool { return r.Swept > 0 && s.At >= r.Swept })
+	return &r
+}
+
+// split separates the awaited attempts of a run without a fault from reminders. If the clock was moved
+// for some missing emails, those are awaited that expect names, or that others had got before.
+func (r *Record) split() (awaited, later []Attempt) {
+	before, kinds := map[string][]string{}, []Kind(nil)
+	for _, a := range r.Rows {
+		if a.Stored && r.ClockAhead(a.From) == 0 {
+			before[RecipientOf(a)], kinds = append(before[RecipientOf(a)], a.Subject), append(kinds, Kind(Shape(a.Subject)))
+		}
+	}
+	kinds = append(kinds, families(before)...)
+	followsOpen := r.followsOpen()
+	for _, a := range r.Rows {
+		own := Shape(a.Subject)
+		switch {
+		case followsOpen(a):
+		case r.Swept > 0 && a.From > r.Swept:
+			later = append(later, a)
+		case r.ClockAhead(a.From) == 0, len(before) < Several && before[RecipientOf(a)] == nil, slices.Contains(r.Listed, record.Line{Recipient: RecipientOf(a), Name: a.Subject}),
+			FitsAny(kinds, own) && !slices.ContainsFunc(before[RecipientOf(a)], func(s string) bool { return Shape(s) == own }):
+			awaited = append(awaited, a)
+		default:
+			later = append(later, a)
+		}
+	}
+	return awaited, later
+}
+
+func (m *Model) noteTurns(run int, r *Record, emails map[string][]*Email) {
+	for recipient, own := range emails {
+		first, turns := own[0].Copies[0], m.Turns[recipient]
+		turns[run] = first.From
+		m.Turns[recipient] = turns
+		if o, ordered := r.OrderOf(recipient); ordered && first.DotAt > o.To {
+			m.InRequest = false
+		}
+	}
+}
+
+// measure notes the times of a run.
+func (m *Model) measure(r *Record) {
+	m.UsuallyUnserved = append(m.UsuallyUnserved, r.Unanswered...)
+	m.Workload = max(m.Workload, time.Duration(r.Ordered-r.Began))
+	m.usualParallel = max(m.usualParallel, newHistory(r.Rows, nil).Parallel)
+	ordered := r.Ordered
+	for _, o := range r.Orders {
+		m.LongestOrder, ordered = max(m.LongestOrder, time.Duration(o.To-o.From)), min(ordered, o.To)
+	}
+	if r.Pending != nil {
+		m.scheduled = max(m.scheduled, *r.Pending)
+	}
+	copies := Filter(r.Rows, stored)
+	if len(copies) == 0 {
+		return
+	}
+	m.Transport = copies[0].Transport
+	m.Delay = max(m.Delay, r.ClockAhead(copies[len(copies)-1].From))
+	if r.ClockAhead(copies[0].From) == 0 {
+		m.Latency = max(m.Latency, time.Duration(copies[0].From-ordered))
+	}
+}
+
+// keepCustomers removes from a run what was promised to nobody, and notes what is usual in the rest.
+func (m *Model) keepCustomers(r *Record, run map[string][]*Email) {
+	customers := map[string]bool{}
+	for _, line := range r.Listed {
+		customers[line.Recipient] = true
+		delete(m.IsStaff, line.Recipient)
+	}
+	for _, o := range r.Orders {
+		delete(m.IsStaff, o.Email)
+		if !m.Expect {
+			customers[o.Email] = o.Failed == ""
+		} else if o.Failed == "" && !customers[o.Email] {
+			m.Cancelled[o.Email] = true
+		}
+	}
+	maps.DeleteFunc(run, func(recipient string, _ []*Email) bool {
+		return m.IsStaff[recipient] || m.NamesCustomers() && !customers[recipient]
+	})
+	customer := func(address string) bool { return run[address] != nil || customers[address] }
+	texts := map[[2]string]bool{}
+	for recipient, emails := range run {
+		if m.Order { // each order is for one customer
+			run[recipient] = slices.DeleteFunc(emails, func(e *Email) bool { return onlyAnother(e.Content.To, recipient, customer) != "" })
+		}
+		subjects := map[string]bool{}
+		for _, e := range run[recipient] {
+			m.share = m.share || slices.ContainsFunc(e.With, customer)
+			m.Accompanied = m.Accompanied || slices.ContainsFunc(e.With, func(other string) bool { return !customer(other) })
+			m.toOthers = m.toOthers || onlyAnother(e.Content.To, recipient, customer) != ""
+			m.nameOthers = m.nameOthers || onlyAnother(e.Content.Named, recipient, customer) != ""
+			m.repeatsSubject = m.repeatsSubject || subjects[e.Subject] || len(e.Copies) > 1
+			subjects[e.Subject], texts[[2]string{e.Subject, e.Content.Text}] = true, true
+		}
+	}
+	m.alike = len(texts) < len(run)
+}
+
+// onlyAnother returns a customer among the addresses, unless the recipient is among them.
+func onlyAnother(addresses []string, recipient string, customer func(string) bool) string {
+	if i := slices.IndexFunc(addresses, customer); i >= 0 && !slices.Contains(addresses, recipient) {
+		return addresses[i]
+	}
+	return ""
+}
+
+// findPromises compares what each customer got in the two runs.
+func (m *Model) findPromises(runs [2]map[string][]*Email) {
+	everybody := maps.Clone(runs[0])
+	maps.Copy(everybody, runs[1])
+	var single [2][]*Email
+	for _, recipient := range slices.Sorted(maps.Keys(everybody)) {
+		pairs, left := pair(runs[0][recipient], runs[1][recipient])
+		for _, p := range pairs {
+			m.Usual[recipient] = append(m.Usual[recipient], promiseOf(p[0], p[1]))
+		}
+		for i := range left {
+			single[i] = append(single[i], left[i]...)
+		}
+	}
+	for i := range single {
+		for _, e := range single[i] {
+			m.addSingle(i, e, runs[1-i][e.Recipient] == nil)
+		}
+	}
+	counts := map[int]bool{}
+	for _, emails := range runs[0] {
+		counts[len(emails)], m.typical = true, len(emails)
+	}
+	if len(counts) != 1 || m.typical == 0 {
+		m.typical = 1
+	}
+}
+
+// addSingle explains an email that only one run had. stranger says that its recipient got nothing in the other.
+func (m *Model) addSingle(run int, e *Email, stranger bool) {
+	p := promiseOf(e, e)
+	p.mark, p.Form, p.FixedSubject = "", "", false
+	has := func(promises []Promise) bool {
+		return slices.ContainsFunc(promises, func(p Promise) bool { return p.kind.Fits(e.Shape) })
+	}
+	others := len(Filter(slices.Collect(maps.Values(m.Usual)), has))
+	switch rare := stranger && others == 0; {
+	case !stranger && has(m.Usual[e.Recipient]):
+		m.Merged = append(m.Merged, p.kind)
+		return
+	case !m.NamesCustomers() && rare && len(m.Usual)-len(m.Uneven[0])-len(m.Uneven[1]) >= Several:
+		m.IsStaff[e.Recipient] = true // such as a warning at the start
+		return
+	case m.NamesCustomers() && !stranger && 2*others < len(m.Usual):
+		p.Optional = true // few customers get it, and not always
+	}
+	m.Usual[e.Recipient] = append(m.Usual[e.Recipient], p)
+	m.Uneven[run] = append(m.Uneven[run], p)
+}
+
+// pair finds for each email of a customer the same one in the other run.
+func pair(a, b []*Email) (pairs [][2]*Email, left [2][]*Email) {
+	a, b = slices.Clone(a), slices.Clone(b)
+	take := func(same func(x, y *Email) bool) {
+		a = slices.DeleteFunc(a, func(x *Email) bool {
+			i := slices.IndexFunc(b, func(y *Email) bool { return same(x, y) })
+			if i >= 0 {
+				pairs = append(pairs, [2]*Email{x, b[i]})
+				b = slices.Delete(b, i, i+1)
+			}
+			return i >= 0
+		})
+	}
+	take(func(x, y *Email) bool { return x.Subject == y.Subject && x.Mark == y.Mark })
+	take(func(x, y *Email) bool { return x.Subject == y.Subject })
+	take(func(x, y *Email) bool { return x.Shape == y.Shape })
+	take(func(x, y *Email) bool {
+		best := slices.MaxFunc(b, func(p, q *Email) int {
+			return cmp.Compare(likeness(x.Subject, p.Subject), likeness(x.Subject, q.Subject))
+		})
+		return y == best && (len(a) == len(b) || likeness(x.Subject, y.Subject) > 0)
+	})
+	take(func(*Email, *Email) bool { return len(a) == len(b) })
+	return pairs, [2][]*Email{a, b}
+}
+
+func promiseOf(a, b *Email) Promise {
+	p := Promise{Recipient: a.Recipient, Subject: a.Subject, kind: kindOf(a.Subject, b.Subject), FixedSubject: a.Subject == b.Subject}
+	if a.Mark == b.Mark {
+		p.mark = a.Mark
+	}
+	if a.Content.Text == b.Content.Text {
+		p.Form = a.Content.Shape
+	}
+	return p
+}
+
+// findKinds generalises over the customers.
+func (m *Model) findKinds() {
+	subjects := map[string][]string{}
+	for recipient, promises := range m.Usual {
+		for _, p := range promises {
+			subjects[recipient], m.Kinds = append(subjects[recipient], p.Subject), append(m.Kinds, Kind(Shape(p.Subject)))
+			if p.kind.Telling() {
+				m.Kinds = append(m.Kinds, p.kind)
+			}
+			if !p.FixedSubject {
+				m.varying = append(m.varying, p.kind)
+			}
+		}
+	}
+	m.Kinds = distinct(append(m.Kinds, families(subjects)...))
+	m.varying = distinct(m.varying)
+}
+
+// findOwners looks for subjects and texts that belong to one customer. If those of others change from
+// run to run, two runs have agreed by chance.
+func (m *Model) findOwners() {
+	all, random := slices.Concat(slices.Collect(maps.Values(m.Usual))...), map[Kind]bool{}
+	for _, p := range all {
+		random[p.kind] = random[p.kind] || p.mark == ""
+	}
+	claim := func(what, recipient string) {
+		if owner, taken := m.owner[what]; taken && owner != recipient {
+			recipient = ""
+		}
+		m.owner[what] = recipient
+	}
+	for _, p := range all {
+		if FitsAny(m.varying, Shape(p.Subject)) {
+			continue
+		}
+		if claim(p.Subject, p.Recipient); !random[p.kind] {
+			claim(p.mark, p.Recipient)
+		}
+	}
+}
+
+// findLater notes what moving the clock causes without any fault.
+func (m *Model) findLater(r *Record) {
+	subjects := map[string][]string{}
+	_, later := r.split()
+	for _, a := range slices.DeleteFunc(later, func(a Attempt) bool { return !a.Stored }) {
+		recipient, own := RecipientOf(a), Shape(a.Subject)
+		kinds := append(Filter(m.varying, func(k Kind) bool { return k.Fits(own) }), Kind(own))
+		if m.Later = append(m.Later, kinds...); m.Usual[recipient] == nil {
+			m.tomorrow[recipient] = true
+			continue
+		}
+		subjects[recipient], m.Reminders = append(subjects[recipient], a.Subject), append(m.Reminders, kinds...)
+	}
+	m.Reminders = distinct(append(m.Reminders, families(subjects)...))
+	m.Later = distinct(append(m.Later, m.Reminders...))
+}
+
+// promised returns the emails that each recipient of a run must or may get. A customer who must get
+// none has an entry without promises. While the orders are being placed, all of them count.
+func (m *Model) promised(r *Record) map[string][]Promise {
+	all := map[string][]Promise{}
+	switch {
+	case r.Listed != nil:
+		m.addListed(all, r.Listed, false)
+		m.addListed(all, r.Unlisted, true)
+	case !m.Order || r.Ordered == 0:
+		for recipient := range m.Usual {
+			all[recipient] = m.promisesTo(recipient, false)
+		}
+	}
+	for _, o := range r.Orders {
+		switch owed := !failed(o) && m.IsCustomer(o.Email) && !m.Cancelled[o.Email]; {
+		case r.Listed == nil:
+			all[o.Email] = m.promisesTo(o.Email, o.Failed != "")
+		case owed && !slices.ContainsFunc(all[o.Email], required):
+			all[o.Email] = m.promisesTo(o.Email, false) // the application has forgotten an order that it had confirmed
+		case all[o.Email] == nil:
+			all[o.Email] = nil
+		}
+	}
+	m.addRepeats(all, r)
+	for _, recipient := range r.Excused {
+		for i := range all[strings.ToLower(recipient)] {
+			all[strings.ToLower(recipient)][i].Optional = true
+		}
+	}
+	return all
+}
+
+func required(p Promise) bool { return !p.Optional }
+
+// promisesTo returns the usual emails of a customer.
+func (m *Model) promisesTo(recipient string, optional bool) []Promise {
+	promises := slices.Clone(m.UsualOf(recipient))
+	if len(promises) == 0 {
+		promises = slices.Repeat([]Promise{AnyEmail(recipient)}, m.typical)
+	}
+	seen := map[Kind]bool{}
+	for i, p := range promises {
+		furtherDigest := seen[p.kind] && FitsAny(m.Merged, Shape(p.Subject))
+		promises[i].Optional, seen[p.kind] = p.Optional || optional || furtherDigest, true
+	}
+	return promises
+}
+
+// addListed adds the lines of expect. A line that is there twice means two emails only for an
+// application that sends a subject twice: a query may print a row twice.
+func (m *Model) addListed(all map[string][]Promise, lines []record.Line, optional bool) {
+	times, listsSMS := map[record.Line]int{}, false
+	for _, line := range lines {
+		times[line]++
+		listsSMS = listsSMS || IsSMS(line.Name)
+	}
+	for _, line := range lines {
+		n := times[line]
+		if delete(times, line); n == 0 {
+			continue
+		}
+		own := m.promisesTo(line.Recipient, optional)
+		if line.Name == "" || line.Name == application.SMS {
+			own = ofChannel(own, line, listsSMS)
+		} else {
+			own = slices.DeleteFunc(own, func(p Promise) bool { return p.Subject != line.Name })
+			if len(own) == 0 || n > 1 {
+				own = []Promise{{Recipient: line.Recipient, Subject: line.Name, kind: Kind(Shape(line.Name)), FixedSubject: true, Optional: optional}}
+			}
+			for i := range own {
+				own[i].named, own[i].FixedSubject = true, true
+			}
+		}
+		if m.repeatsSubject && len(own) == 1 && n > 1 {
+			own[0].twin = true
+			own = slices.Repeat(own, n)
+		}
+		all[line.Recipient] = append(all[line.Recipient], own...)
+	}
+}
+
+// GetsOwnEmails reports whether a recipient is a customer without a fault, today or when the clock is moved.
+func (m *Model) GetsOwnEmails(address string) bool {
+	staff := m.IsStaff[address] || role.MatchString(address)
+	return m.Usual[address] != nil || m.tomorrow[address] && !staff
+}

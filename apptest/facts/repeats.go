@@ -1,0 +1,145 @@
+package facts
+
+import (
+	"fmt"
+	"slices"
+
+	"mailproof/apptest/application"
+	"mailproof/apptest/record"
+)
+
+// LastRepeat returns a customer's last one that began before an instant.
+func LastRepeat(all []record.Repeat, customer string, before int64) (record.Repeat, bool) {
+	for _, p := range slices.Backward(all) {
+		if p.Email == customer && p.From <= before {
+			return p, true
+		}
+	}
+	return record.Repeat{}, false
+}
+
+// Resent reports whether a customer's order was sent again with the same $N.
+func (r *Record) Resent(customer string) bool {
+	return slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return resends(p, customer) })
+}
+
+// Returned reports whether a customer has placed a second order.
+func (r *Record) Returned(customer string) bool {
+	return slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return p.Email == customer && p.InPlaceOf != "" })
+}
+
+// NumberFor is $N for the next try to open an email. One that follows a customer's second order may be
+// for either, so the tries take turns.
+func (r *Record) NumberFor(a Attempt) int {
+	tries := slices.DeleteFunc(slices.Clone(r.Opens), func(o record.Open) bool { return o.Row != a.ID })
+	if p, _ := LastRepeat(r.Repeats, RecipientOf(a), a.From); p.InPlaceOf != "" && len(tries)%2 == 0 {
+		return application.Number(p.InPlaceOf)
+	}
+	return application.Number(RecipientOf(a))
+}
+
+// confirmed reports whether an order has succeeded, at first or when it was sent again.
+func (r *Record) confirmed(o record.Order) bool {
+	return !failed(o) || slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return resends(p, o.Email) && !failed(p.Order) })
+}
+
+func resends(p record.Repeat, customer string) bool { return p.Email == customer && p.InPlaceOf == "" }
+
+// unconfirmed reports whether each try of an order has failed, and not because its address is refused.
+func (r *Record) unconfirmed(o record.Order) bool { return !r.confirmed(o) && !r.Refuses(o.Email) }
+
+// Unconfirmed lists the customers who have a reason to send their order again.
+func (m *Model) Unconfirmed(r *Record) (customers []string) {
+	for _, o := range r.Orders {
+		if _, cancelled := r.CancelOf(o.Email); r.unconfirmed(o) && !cancelled && m.IsCustomer(o.Email) {
+			customers = append(customers, o.Email)
+		}
+	}
+	return customers
+}
+
+// Owes reports whether the application has taken the order of a returning customer: it succeeded, or it failed
+// because the provider refused its email.
+func (r *Record) Owes(p record.Repeat) bool {
+	refused := func(a Attempt) bool { return RecipientOf(a) == p.Email && a.From >= p.From && Permanent(a) }
+	return !failed(p.Order) || slices.ContainsFunc(r.Rows, refused)
+}
+
+// Hung counts the runs of order that mailproof had to end.
+func (r *Record) Hung() int {
+	return len(Filter(r.Orders, func(o record.Order) bool { return o.Hung })) + len(Filter(r.Repeats, func(p record.Repeat) bool { return p.Hung }))
+}
+
+// Repeated is the witness of a fault in which customers order twice.
+func (r *Record) Repeated() string {
+	refused := slices.DeleteFunc(slices.Clone(r.Repeats), func(p record.Repeat) bool { return p.Failed == "" })
+	return fmt.Sprintf("second requests: %d, of which the application refused %d", len(r.Repeats), len(refused))
+}
+
+// RecoveredOrders counts the failed orders that succeeded when they were sent again.
+func (r *Record) RecoveredOrders() int {
+	return len(slices.DeleteFunc(slices.Clone(r.Orders), func(o record.Order) bool { return o.Failed == "" || !r.confirmed(o) }))
+}
+
+// addRepeats replaces the promises of the customers who ordered more than once. expect still says which kinds of
+// email they get, but not how many: it reads the tables in which an order may be doubled or dropped.
+func (m *Model) addRepeats(all map[string][]Promise, r *Record) {
+	for _, o := range r.Orders {
+		p, repeated := LastRepeat(r.Repeats, o.Email, r.Closed)
+		listed := all[o.Email]
+		if p.When == record.AfterStep || p.When == record.AfterVoidStep {
+			all[o.Email] = slices.Concat(m.promisesOfFirst(p, listed), m.promisesOfSecond(r, p, listed))
+			continue
+		}
+		if !repeated || !r.confirmed(o) && !slices.ContainsFunc(listed, required) {
+			continue
+		}
+		if r.UsedBeforeRepeat(o.Email) { // the customer is served, so the repeat need not send anything
+			all[o.Email] = m.promisesTo(o.Email, true)
+			continue
+		}
+		if all[o.Email] = ofKinds(m.promisesTo(o.Email, false), listed); p.InPlaceOf == "" {
+			continue
+		}
+		all[o.Email] = append(all[o.Email], m.promisesOfSecond(r, p, listed)...)
+	}
+}
+
+// promisesOfFirst returns the emails of the order that a broken step has met before its customer ordered again.
+func (m *Model) promisesOfFirst(p record.Repeat, listed []Promise) []Promise {
+	if p.When == record.AfterVoidStep && m.Expect {
+		return nil
+	}
+	return ofKinds(m.promisesTo(p.Email, p.When == record.AfterVoidStep), listed)
+}
+
+// promisesOfSecond returns the emails of a returning customer's new order.
+func (m *Model) promisesOfSecond(r *Record, p record.Repeat, listed []Promise) (all []Promise) {
+	for _, next := range ofKinds(m.promisesTo(p.InPlaceOf, !r.Owes(p)), listed) {
+		next.Recipient = p.Email
+		next.second = true
+		next.twin = true
+		next.FixedSubject = false
+		next.mark = ""
+		next.Form = ""
+		all = append(all, next)
+	}
+	return all
+}
+
+// ofKinds keeps the usual emails whose subjects expect names, or all if it names none of them.
+func ofKinds(usual, listed []Promise) []Promise {
+	kept := slices.DeleteFunc(slices.Clone(usual), func(p Promise) bool {
+		return !slices.ContainsFunc(listed, func(l Promise) bool { return !l.named || p.kind.Fits(Shape(l.Subject)) })
+	})
+	if len(kept) == 0 {
+		return usual
+	}
+	return kept
+}
+
+// ofSecondOrder reports whether an email can keep a promise to a returning customer. Its subject may have words
+// of the customer and words of the order.
+func (r *Run) ofSecondOrder(p Promise, e *Email) bool {
+	return p.second && slices.ContainsFunc(r.Kinds, func(k Kind) bool { return k.Fits(e.Shape) && k.Fits(Shape(p.Subject)) })
+}

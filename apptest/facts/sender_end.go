@@ -1,0 +1,132 @@
+package facts
+
+import (
+	"slices"
+	"strings"
+
+	"mailproof/apptest/application"
+)
+
+// A fake can fall behind its clients. It then reads a request whose sender is already dead, and writes a reply that the
+// kernel still takes. The ledger has such an attempt as answered, and dates it after the death.
+
+// withUnreadReplies returns a record in which these attempts have PeerGone, and for the ID of each the event that
+// had ended its sender.
+func (r *Record) withUnreadReplies() (*Record, map[int64]Event) {
+	events := eventsOf(r.Events)
+	if len(r.Connections) == 0 || !slices.ContainsFunc(events, Event.Ends) {
+		return r, nil
+	}
+	corrected := *r
+	corrected.Rows = slices.Clone(r.Rows)
+	ends := map[int64]Event{}
+	for i, a := range r.Rows {
+		if end, ok := r.endBeforeReply(a, events); ok {
+			corrected.Rows[i].PeerGone = true
+			ends[a.ID] = end
+		}
+	}
+	return &corrected, ends
+}
+
+// endBeforeReply returns the event that had ended the sender of an attempt when its reply was written.
+func (r *Record) endBeforeReply(a Attempt, events []Event) (Event, bool) {
+	c, known := r.ConnectionOf(a)
+	overConnection := known && !c.Command
+	if !overConnection || a.To == 0 || r.WentOn(a) {
+		return Event{}, false
+	}
+	opened := c.Lines[0].At
+	for _, e := range slices.Backward(events) {
+		switch {
+		case !e.Ends():
+		case c.Process == "": // the client had hung up when the fake took its connection
+			// A kill is noted only when the whole process is gone.
+			if a.HTTP() && Since(e.At, a.To) < RecordingTime && !followsSignal(e, events) {
+				return e, true
+			}
+		case e.Process != c.Process, e.At > a.To, e.Kind == Terminated: // after SIGTERM, it may still read replies
+		default:
+			return e, belongsToLife(opened, e, events) && !r.sentSince(a, e.At)
+		}
+	}
+	return Event{}, false
+}
+
+// followsSignal reports whether an event is the end of a process that had got SIGTERM.
+func followsSignal(end Event, events []Event) bool {
+	for _, e := range slices.Backward(events) {
+		if e.Process == end.Process && e.At < end.At {
+			return end.Kind != Killed && e.Kind == Terminated
+		}
+	}
+	return false
+}
+
+// belongsToLife reports whether a connection that the fake took at an instant is one of the process that an event has ended.
+func belongsToLife(opened int64, end Event, events []Event) bool {
+	next, ok := Find(events, func(e Event) bool { return e.Process == end.Process && e.At > end.At })
+	beforeRestart := ok && next.Kind == started && opened < next.At
+	return opened <= end.At || beforeRestart
+}
+
+// sentSince reports whether the connection of an attempt has carried an earlier one since an instant. Then its sender
+// was alive: only another child of its process was killed.
+func (r *Record) sentSince(a Attempt, since int64) bool {
+	return slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From > since && b.To <= a.From })
+}
+
+// ReadAfterEnd reports whether the fake saw an attempt only after its sender had gone.
+func (h *History) ReadAfterEnd(a Attempt) bool {
+	end, unread := h.endedBefore[a.ID]
+	return unread && end.At < a.From
+}
+
+// Ends reports whether an event ends a process, or tells it to end.
+func (e Event) Ends() bool {
+	exited := strings.HasPrefix(string(e.Kind), "ended ") // by itself, or after SIGTERM
+	return exited || slices.Contains([]EventKind{Killed, Terminated, KilledAfterTerm}, e.Kind)
+}
+
+func eventsOf(events []application.Event) []Event {
+	return Map(events, func(e application.Event) Event { return Event{e.At, e.Process, EventKind(e.What)} })
+}
+
+// EndOfSender returns the event that ended the sender of an attempt, during that attempt or after it. If the record does
+// not name the sender, it is the next event that ends any process.
+func (r *Run) EndOfSender(a Attempt) (Event, bool) {
+	process := r.SenderOf(a).Process
+	since := a.From
+	if end, unread := r.endedBefore[a.ID]; unread {
+		process = end.Process
+		since = min(since, end.At)
+	}
+	var signal Event // that it had got before the attempt
+	for _, e := range r.ProcessEvents {
+		switch {
+		case process != "" && e.Process != process:
+		case e.At < since && process != "" && e.Kind == Terminated:
+			signal = e
+		case e.At < since && e.Kind == started:
+			signal = Event{}
+		case e.At < since:
+		case signal.Kind != "":
+			return signal, true
+		case e.Ends():
+			return e, true
+		case process != "" && e.Kind == started: // it had ended by itself, as a cron job does
+			return Event{}, false
+		}
+	}
+	return signal, signal.Kind != ""
+}
+
+// StillRan reports whether the sender of an attempt was at work when a second one began: it made that one itself, or
+// it waited for its reply, and then got it.
+func (r *Run) StillRan(first, second Attempt) bool {
+	one := r.SenderOf(first)
+	other := r.SenderOf(second)
+	sameStart := one.Start > 0 && one.Process == other.Process && one.Start == other.Start
+	waited := second.From < first.To && r.GotReply(first)
+	return sameStart || waited
+}

@@ -1,0 +1,226 @@
+package facts
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/apptest/record"
+)
+
+// Served is when the last of a customer's usual emails had arrived, 0 if one has not.
+func (m *Model) Served(rows []Attempt, address string) (at int64) {
+	own := Filter(rows, func(a Attempt) bool { return a.Stored && strings.EqualFold(a.Recipient, address) })
+	for _, p := range Filter(m.promisesTo(address, false), required) {
+		i := slices.IndexFunc(own, func(a Attempt) bool { return Shape(a.Subject) == Shape(p.Subject) })
+		if i < 0 {
+			i = slices.IndexFunc(own, func(a Attempt) bool { return p.kind.Fits(Shape(a.Subject)) || FitsAny(m.Kinds, Shape(a.Subject)) })
+		}
+		if i < 0 {
+			return 0
+		}
+		at = max(at, own[i].StoredAt)
+		own = slices.Delete(own, i, i+1)
+	}
+	return at
+}
+
+// View is the state of a run. Its instants are those of the ledger.
+type View struct {
+	Active   int64 // an attempt last began or ended
+	Progress int64 // an email last arrived for the first time
+	Ended    int64 // the fault ended
+	Busy     bool  // an attempt is open
+	Silence  bool  // the fault has done the waiting
+	Starting bool  // no attempt has begun since the start of the run, or since a process was ended
+	Missing  bool
+	Fewer    bool // than in the run before, both without a fault
+	Doubt    Doubt
+	Asked    bool // expect and pending were asked after the last attempt
+	Pending  int  // -1 if unknown
+	Follows  bool // the clock of a program may follow the steps
+	// The clock is so far ahead now, and was so far ahead when the fault ended.
+	Ahead, AheadAtEnd time.Duration
+	// Retries are those of the missing emails. Unqueued is true if one of these has none.
+	Retries      []Retry
+	Unqueued     bool
+	AwaitedUntil int64 // beyond within: for a circuit breaker that dead addresses have opened, or see [Run.endOfHang]
+}
+
+// Doubt is what the sender of an email that has arrived may not know.
+type Doubt int
+
+const (
+	Sure        Doubt = iota
+	Interrupted       // it got the reply, but may not have noted it
+	Unanswered        // it got no reply
+)
+
+// Horizon is how far the clock is moved for one email: past the retries of job queues and a daily job.
+const Horizon = 25 * time.Hour
+
+func Since(now, then int64) time.Duration { return time.Duration(now - then) }
+
+// RealEnd is the part of a within that the user wrote which passes in real time, so that a step
+// does not make an email late.
+const RealEnd = time.Minute
+
+// Fewer reports whether the customers have got fewer emails in a run than in an earlier one.
+func (m *Model) Fewer(r, earlier *Record) bool {
+	return m.countEmails(r) < m.countEmails(earlier) && r.OrdersFailed() <= earlier.OrdersFailed() && len(r.Listed) >= len(earlier.Listed)
+}
+
+// countEmails counts the emails of a run, without duplicates and without those of the staff.
+func (m *Model) countEmails(r *Record) (n int) {
+	for recipient, emails := range m.EmailsOf(r) {
+		if !m.IsStaff[recipient] && (!m.Order || slices.ContainsFunc(r.Orders, func(o record.Order) bool { return o.Email == recipient })) {
+			n += len(emails)
+		}
+	}
+	return n
+}
+
+// pendingIn counts the emails that the application says it still has to send; -1 if pending has not run.
+func (m *Model) pendingIn(r *Record) int {
+	if r.Pending == nil {
+		return -1
+	}
+	return max(0, *r.Pending-m.scheduled)
+}
+
+// PendingJobs counts the emails that the application says it still has to send; -1 if pending has not run.
+func (r *Run) PendingJobs() int { return r.pendingIn(r.Record) }
+
+const (
+	// maxTouches limits the attempts to one recipient with which a fault goes on: a rule may never end.
+	maxTouches = 10
+	// LongestAttempt is for how long one that is open keeps the run from ending.
+	LongestAttempt = 2 * time.Minute
+)
+
+// FaultEnded is when within begins: after the orders, the fault, and the last attempt that it touched.
+func (r *Run) FaultEnded() int64 {
+	progress, _, _ := r.DeadProgress()
+	ended := max(r.Ordered, r.Repaired, progress)
+	if r.Deferral != nil {
+		ended = max(ended, r.Deferral.Until)
+	}
+	if r.Ever(Killed, Terminated) {
+		ended = max(ended, r.Repaired+r.Again.Nanoseconds())
+	}
+	for _, attempts := range r.AttemptsTo {
+		touched := slices.DeleteFunc(slices.Clone(attempts), func(a Attempt) bool { return a.Fault == "" || !r.Matters(a) })
+		for _, a := range touched[:min(len(touched), maxTouches)] {
+			ended = max(ended, cmp.Or(a.To, min(r.Closed, a.From+LongestAttempt.Nanoseconds())))
+		}
+	}
+	return ended
+}
+
+// Matters is false for attempts that may go on for ever without harm to a customer.
+func (r *Run) Matters(a Attempt) bool {
+	_, customer := r.Promises[RecipientOf(a)]
+	unknown, alike := a.Recipient == "" || len(r.Usual) == 0, !r.IsStaff[RecipientOf(a)] && FitsAny(r.Kinds, Shape(a.Subject))
+	mayBeCustomer := customer || unknown || alike
+	return mayBeCustomer && !r.Refuses(a.Recipient)
+}
+
+// view is what the runner needs to know about a run.
+func (r *Run) view() View {
+	v := View{Ended: r.FaultEnded(), Missing: r.Outstanding()+len(r.HalfDone())+len(r.MissedReminders()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
+	v.Ahead, v.AheadAtEnd = r.ClockAhead(r.Closed), r.ClockAhead(v.Ended)
+	v.Follows = r.ClockMayFollow()
+	r.addRetries(&v)
+	if at, _, circles := r.DeadProgress(); v.Missing && at > 0 && !circles {
+		v.Active, v.AwaitedUntil = at, at+(65*time.Second).Nanoseconds()
+	}
+	if end := r.endOfHang(); v.Missing && end > 0 {
+		v.AwaitedUntil = end + r.Within.Nanoseconds()
+	}
+	v.Starting = !slices.ContainsFunc(r.Rows, func(a Attempt) bool { return !r.Happened(a.From, r.Closed, Killed, Terminated) })
+	if len(r.Excused) > 0 || r.Silence != nil { // it may count these emails for ever
+		v.Pending = min(v.Pending, 0)
+	}
+	for _, a := range r.Rows {
+		if r.Matters(a) && !r.endlesslyDeferred(a) {
+			v.Active = max(v.Active, a.From, a.To)
+		}
+		inProgress := a.To == 0 && Since(r.Closed, a.From) < LongestAttempt && r.Silence == nil
+		v.Busy = v.Busy || inProgress && !r.Refuses(a.Recipient)
+	}
+	for _, d := range r.Arrived() {
+		v.Progress = max(v.Progress, d.Copies[0].From)
+		v.Doubt = max(v.Doubt, r.doubt(d))
+	}
+	if len(r.Usual) == 0 && len(r.Deliveries) == 0 { // nothing is known yet: each new email is progress
+		for _, emails := range r.Emails {
+			v.Progress = max(v.Progress, emails[0].Copies[0].From)
+		}
+	}
+	return v
+}
+
+// doubt says whether the sender of an email that has arrived may send it again.
+func (r *Run) doubt(d Delivery) Doubt {
+	known := slices.DeleteFunc(r.AttemptsOf(d), func(a Attempt) bool { return !a.Stored && !a.Deduplicated })
+	switch last := known[len(known)-1]; {
+	case !r.GotReply(last) && !d.Optional:
+		return Unanswered
+	case r.Happened(last.From, last.To, Paused) && !r.WentOn(last):
+		return Unanswered // its time limit may have ended during the pause
+	case r.Happened(last.From, last.To+RecordingTime.Nanoseconds(), Killed, Paused, Terminated):
+		return Interrupted
+	}
+	return Sure
+}
+
+// WentOn reports whether the sender of an attempt has used its connection afterwards.
+func (r *Record) WentOn(a Attempt) bool {
+	return slices.Contains(r.Quit, a.Session) || slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From >= a.To })
+}
+
+// View is the state of a run with a fault.
+func (m *Model) View(r *Record) View { return m.Read(r).view() }
+
+// LearningView is that of a run without a fault. There, only order and expect promise something. Besides, a run
+// must have what the one before had.
+func (m *Model) LearningView(r *Record, earlier []record.Record) View {
+	blank := ModelOf(record.Learned{Settings: m.Settings})
+	v := blank.View(r)
+	r = r.Unswept()
+	v.Missing = r.Stored() == 0 || blank.CountMissing(r) > 0
+	if len(earlier) > 0 {
+		v.Fewer, v.Pending = m.Fewer(r, Record(earlier[0]).Unswept()), m.pendingIn(r)
+	}
+	return v
+}
+
+// CountMissing counts the promised emails that have not arrived as promised.
+func (m *Model) CountMissing(r *Record) int { return m.Read(r).Outstanding() }
+
+// AllMissing reports whether emails were promised, and none of them has arrived.
+func (m *Model) AllMissing(rec *Record) bool {
+	r := m.Read(rec)
+	return len(r.Deliveries) > 0 && len(r.Missing()) == len(r.Deliveries)
+}
+
+// Arrivals returns the first copy of each promised email, by time.
+func (m *Model) Arrivals(r *Record) []Attempt {
+	due := Filter(m.Read(r).Arrived(), func(d Delivery) bool { return !d.Optional })
+	first := Map(due, func(d Delivery) Attempt { return d.Copies[0] })
+	slices.SortFunc(first, ByTime)
+	return first
+}
+
+// IsCustomer reports whether an address gets emails of its own without a fault.
+func (m *Model) IsCustomer(address string) bool {
+	return m.Usual[address] != nil || m.isNewcomer(address)
+}
+
+// Due counts the emails that an order promises to a customer.
+func (m *Model) Due(address string) int { return len(Filter(m.promisesTo(address, false), required)) }
+
+// Staff lists the recipients that are no customers.
+func (m *Model) Staff() []string { return slices.Sorted(maps.Keys(m.IsStaff)) }

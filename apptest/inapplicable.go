@@ -1,0 +1,52 @@
+package apptest
+
+import (
+	"slices"
+
+	"mailproof/apptest/application"
+	"mailproof/apptest/facts"
+	"mailproof/apptest/traits"
+	"mailproof/harness/faults"
+)
+
+// ruledOut says why the fault-free runs show that a fault cannot happen, "" if only its own run can tell. It goes by
+// how the application is built. Whether a connection is kept can depend on timing, so idle-closed always gets a run.
+func ruledOut(f Fault, file application.File, l Learned) string {
+	switch f.traits().Needs {
+	case traits.API:
+		var rows []row
+		for _, r := range l.Runs {
+			rows = append(rows, r.Rows...)
+		}
+		if len(rows) == 0 || slices.ContainsFunc(rows, row.HTTP) {
+			return ""
+		}
+		// These faults look only at the usual emails before they say why.
+		site := faults.Site{Application: &faults.Application{Usual: rows}}
+		return f.kind.Outage(site, faults.Params{}).Unavailable.Error()
+	case traits.SendingChild:
+		if allSenders(file, l, func(c facts.Connection, _ application.Program) bool { return c.Child == 0 }) {
+			return "no child process sends: each connection came from one of the processes itself"
+		}
+	case traits.SecondSender:
+		if allSenders(file, l, func(_ facts.Connection, p application.Program) bool { return p.Ready != "" || p.Single }) {
+			return "there is only one of each process that sends: it has single: yes or ready"
+		}
+	}
+	return ""
+}
+
+// allSenders reports whether each connection of the fault-free runs came from a process that may be killed, and fits.
+func allSenders(file application.File, l Learned, fits func(facts.Connection, application.Program) bool) bool {
+	seen := false
+	for _, r := range l.Runs {
+		for _, c := range r.Connections {
+			p, known := file.Processes[c.Process]
+			if !known || !p.Kill || !fits(c, p) {
+				return false
+			}
+			seen = true
+		}
+	}
+	return seen && file.Compose == ""
+}

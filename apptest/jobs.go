@@ -1,0 +1,358 @@
+package apptest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
+	"mailproof/apptest/snapshot"
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// Jobs says how [RunJobs] runs faults side by side.
+type Jobs struct {
+	// Most faults at the same time; 0 chooses by what the runs without a fault needed.
+	Most int
+	// Say gets a sentence on how the faults are run.
+	Say func(text string)
+}
+
+// Run runs the whole test in this process, one fault at a time. After an error, the result holds
+// the faults that were evaluated.
+func Run(ctx context.Context, c Config) (reports.Application, error) { return inProcess(c).run(ctx) }
+
+func inProcess(c Config) *schedule {
+	t := &schedule{Config: c, Jobs: Jobs{Most: 1, Say: c.Progress}}
+	t.newRunner = func(services string, _ bool) (runner, error) {
+		return &localRunner{config: c, services: services}, nil
+	}
+	return t
+}
+
+// RunJobs is [Run] with faults side by side. Each job is a copy of this program with the same
+// arguments, and has a network and services of its own: see [IsJob].
+func RunJobs(ctx context.Context, c Config, jobs Jobs) (reports.Application, error) {
+	return inJobs(c, jobs).run(ctx)
+}
+
+func inJobs(c Config, jobs Jobs) *schedule {
+	t := &schedule{Config: c, Jobs: jobs, load: new(meter).read}
+	t.newRunner = func(services string, beside bool) (runner, error) {
+		return startJob(jobSettings{Dir: c.Dir, Seed: c.Seed, Services: services, Beside: beside})
+	}
+	return t
+}
+
+// schedule decides when each fault of a test runs.
+type schedule struct {
+	Config
+	Jobs
+	newRunner func(services string, beside bool) (runner, error)
+	load      func() load // since the last call
+	admission admission
+
+	first     runner // has the runs that nothing may disturb
+	chosen    []Fault
+	learned   Learned
+	copies    snapshot.Store // first has them
+	records   map[string]Record
+	repeats   map[string]*repeat
+	failed    bool           // a confirmed finding that the baseline does not accept
+	budget    *budget        // nil unless the test is a quick one
+	leftOut   []string       // faults for which it lacks the time
+	most      int            // runs at the same time
+	said      sync.Map       // the notices
+	single    sync.WaitGroup // the run with a single order, if it runs beside the second
+	singleRun *Record
+}
+
+// tick is the time between two readings of the load, and so between the beginnings of two runs.
+const tick = 250 * time.Millisecond
+
+func (s *schedule) run(ctx context.Context) (result reports.Application, err error) {
+	began := time.Now()
+	defer func() { result.Seconds = time.Since(began).Seconds() }()
+	result = reports.Application{Seed: s.Seed, Verdict: verify.HarnessError}
+	chosen, err := choose(s.Only)
+	if err == nil {
+		chosen, err = offered(chosen, s.File, s.Only)
+	}
+	if err != nil {
+		return result, err
+	}
+	if s.first, err = s.newRunner("services", false); err != nil {
+		return result, err
+	}
+	defer func() {
+		if err = errors.Join(err, s.first.close()); err != nil && ctx.Err() == nil {
+			result.Verdict = verify.Worse(result.Verdict, verify.HarnessError)
+			result.Summary = strings.TrimSpace("The test ended with an error. " + result.Summary)
+		}
+	}()
+	s.Begin("no fault", "two runs, to learn which emails the application sends")
+	needed, err := s.learn(ctx, s.Most == 0 && s.countRuns(chosen) > 1)
+	if err != nil {
+		return result, err
+	}
+	baseline := s.Baseline
+	if s.UpdateBaseline != nil { // so that the faults run
+		s.learned.Baseline = nil
+		baseline = slices.Concat(baseline, judge.Baseline(s.learned, nil))
+	}
+	if err := s.judgeWith(baseline); err != nil {
+		return result, err
+	}
+	result = judge.Conclude(s.learned, nil)
+	for _, finding := range result.Faults {
+		s.Done(finding)
+	}
+	if judge.BlocksFaults(result) {
+		result.NotTested = append(result.NotTested, "any fault (first fix what is wrong without one)")
+		if s.interim != nil {
+			s.interim(Interim{Result: result, Last: true})
+		}
+		return result, nil
+	}
+	s.chosen = chosen
+	s.records = map[string]Record{}
+	s.repeats = map[string]*repeat{}
+	s.most = 1
+	s.failed = result.Verdict == verify.Fail
+	if s.quickTime != nil {
+		faultFree := time.Duration(needed.seconds * float64(time.Second))
+		s.budget = &budget{end: began.Add(*s.quickTime), faultFree: faultFree, within: s.File.Within, baseline: s.Baseline, workload: s.File.Order == ""}
+	}
+	s.admission.cpu = time.Duration(needed.cpu * float64(time.Second))
+	s.reportInterim()
+	err = s.runFaults(ctx, chosen, s.jobsFor(chosen, needed))
+	if err == nil && ctx.Err() == nil && s.UpdateBaseline != nil {
+		err = s.update(chosen)
+	}
+	if err == nil && ctx.Err() == nil && s.budget != nil {
+		s.learned.Notes = append(s.learned.Notes, s.quickNote())
+		err = record.Save(filepath.Join(s.Dir, record.LearnedFile), s.learned)
+	}
+	result = s.conclude(chosen)
+	if ctx.Err() != nil {
+		result.Verdict, err = verify.Worse(result.Verdict, verify.Undecided), context.Cause(ctx)
+	}
+	return result, err
+}
+
+// judgeWith saves the baseline with the evidence, so that [Check] agrees.
+func (s *schedule) judgeWith(baseline []record.Known) error {
+	s.learned.Baseline = baseline
+	return record.Save(filepath.Join(s.Dir, record.LearnedFile), s.learned)
+}
+
+// update accepts the findings of this test.
+func (s *schedule) update(faults []Fault) error {
+	var records []Record
+	for _, f := range faults {
+		records = append(records, s.records[f.Name])
+	}
+	before := s.learned
+	before.Baseline = s.Baseline
+	entries := judge.Baseline(before, records)
+	if err := s.UpdateBaseline(entries); err != nil {
+		return err
+	}
+	return s.judgeWith(entries)
+}
+
+// learn has the fault-free runs made. It knows their memory only if asked to inspect them.
+func (s *schedule) learn(ctx context.Context, inspect bool) (cost, error) {
+	o, needed := s.measure(ctx, task{Snapshots: snapshot.Store{Cache: s.cache}}, inspect)
+	s.single.Wait()
+	s.learned, s.copies = o.Learned, o.Snapshots
+	if o.err != nil {
+		return needed, o.err
+	}
+	return needed, s.finishAlone(ctx)
+}
+
+// measure has the runs without a fault made, and measures the last one, which is the most like that of a fault.
+// It looks for their memory only if asked to.
+func (s *schedule) measure(ctx context.Context, t task, inspect bool) (_ outcome, needed cost) {
+	marks, done := make(chan string), make(chan outcome, 1)
+	var used meter
+	if j, ok := s.first.(*job); ok {
+		used.root = j.cmd.Process.Pid // without the single order
+	}
+	used.read()
+	cpu, began := used.cpu, used.at
+	go func() {
+		done <- s.first.do(ctx, t, func(text string) {
+			if text == servicesStarted || text == runBegins || strings.HasPrefix(text, aloneIsDue) {
+				marks <- text
+			}
+			if !strings.HasPrefix(text, aloneIsDue) {
+				s.report(text, s.Progress)
+			}
+		})
+	}()
+	var ticks <-chan time.Time
+	if inspect {
+		ticks = time.Tick(tick)
+	}
+	needed.shared = strings.Join(s.File.Share, ", ")
+	for {
+		select {
+		case mark := <-marks:
+			if encoded, due := strings.CutPrefix(mark, aloneIsDue); due {
+				s.startAlone(ctx, encoded, needed, inspect)
+			}
+			if used.read(); mark == servicesStarted {
+				needed.services = used.cpu - cpu
+			}
+			cpu, began, needed.cpu = used.cpu, used.at, 0
+		case <-ticks:
+			used.read()
+			needed.cpu = max(needed.cpu, used.cpu-cpu) // a killed process's time may never reach its parent
+			needed.memory = max(needed.memory, used.memory())
+		case o := <-done:
+			used.read()
+			needed.cpu, needed.seconds = max(needed.cpu, used.cpu-cpu), time.Since(began).Seconds()
+			return o, needed
+		}
+	}
+}
+
+// report passes the progress of a run on, or says a notice, each only once.
+func (s *schedule) report(text string, progress func(string)) {
+	if sentence, ok := strings.CutPrefix(text, notice); !ok {
+		progress(text)
+	} else if _, said := s.said.LoadOrStore(sentence, true); !said {
+		s.Say(sentence)
+	}
+}
+
+// jobsFor chooses how many of the faults run at the same time, and says it.
+func (s *schedule) jobsFor(faults []Fault, needed cost) int {
+	runs := s.countRuns(faults)
+	if s.Most > 0 || runs == 1 {
+		return min(runs, max(1, s.Most))
+	}
+	n, why := needed.jobs(runs, runtime.GOMAXPROCS(0), freeMemory())
+	planned := fmt.Sprintf("%d faults", len(faults))
+	if len(faults) == 1 {
+		planned = fmt.Sprintf("%d runs", runs)
+	}
+	if s.budget != nil {
+		planned = "up to " + planned
+	}
+	switch n {
+	case runs:
+		s.Say(planned + ", in parallel as far as the CPU allows")
+	case 1:
+		s.Say(fmt.Sprintf("%s, one at a time: %s (--jobs changes it)", planned, why))
+	default:
+		s.Say(fmt.Sprintf("%s, at most %d in parallel: %s (--jobs changes it)", planned, n, why))
+	}
+	return n
+}
+
+// runFaults runs them side by side, then the repeats in the same way, and then one at a time those that are left.
+func (s *schedule) runFaults(ctx context.Context, faults []Fault, jobs int) error {
+	faults = byPriority(faults)
+	var ended error
+	if jobs > 1 {
+		pool := runners{start: s.newRunner}
+		s.sideBySide(ctx, faults, jobs, &pool)
+		if again := s.repeatsBeside(faults); len(again) > 1 {
+			s.sideBySide(ctx, again, jobs, &pool)
+		}
+		ended = pool.close()
+	}
+	for _, f := range faults {
+		if ctx.Err() != nil {
+			break
+		}
+		ended = errors.Join(ended, s.skipRepeats(faults, nil))
+		if s.settled(f) || s.lacksTime(f, false) {
+			continue
+		}
+		if err := s.runAlone(ctx, f); err != nil {
+			return errors.Join(fmt.Errorf("fault %s: %w", f.Name, err), ended)
+		}
+	}
+	return ended
+}
+
+// settled reports whether a fault needs no further run.
+func (s *schedule) settled(f Fault) bool {
+	_, done := s.records[f.Name]
+	return done || slices.Contains(s.leftOut, f.Name)
+}
+
+func (s *schedule) runAlone(ctx context.Context, f Fault) error {
+	if planned := s.repeats[f.Name]; planned != nil {
+		planned.alone = true
+		s.Say(fmt.Sprintf("%s runs again, alone: %s", f.Name, planned.why))
+	}
+	s.Begin(f.Name, f.Text)
+	noteEnd := s.budget.begin(f)
+	o := s.first.do(ctx, task{Fault: f.Name, Learned: s.learned, Snapshots: s.copies}, func(text string) { s.report(text, s.Progress) })
+	noteEnd(o)
+	if o.err != nil || ctx.Err() != nil {
+		return o.err
+	}
+	return s.keepRun(f, o.Record)
+}
+
+func (s *schedule) keep(f Fault, record Record) {
+	s.records[f.Name] = record
+	result := judge.Judge(s.learned, record)
+	if result.Verdict == verify.Fail {
+		s.failed = true
+	}
+	s.Done(result)
+	s.reportInterim()
+}
+
+// reportInterim never reports a pass while a fault is left.
+func (s *schedule) reportInterim() {
+	if s.interim == nil {
+		return
+	}
+	now := Interim{Result: s.conclude(s.chosen), Last: len(s.records)+len(s.leftOut) == len(s.chosen)}
+	if !now.Last {
+		now.Result.Verdict = verify.Worse(now.Result.Verdict, verify.Undecided)
+	}
+	s.interim(now)
+}
+
+// conclude judges the faults that have a record, in their usual order.
+func (s *schedule) conclude(faults []Fault) reports.Application {
+	var records []Record
+	var left []string
+	for _, f := range faults {
+		if record, ok := s.records[f.Name]; ok {
+			records = append(records, record)
+		} else if !slices.Contains(s.leftOut, f.Name) {
+			left = append(left, f.Name)
+		}
+	}
+	result := judge.Conclude(s.learned, records)
+	for i, f := range result.Faults {
+		if planned := s.repeats[f.Name]; planned != nil && planned.alone {
+			result.Faults[i].Alone = planned.why
+		}
+	}
+	result.Unfinished = left
+	if len(left) > 0 {
+		unfinished := fmt.Sprintf("%d of %d faults (the test ended early): %s", len(left), len(faults), strings.Join(left, ", "))
+		result.NotTested = append(result.NotTested, unfinished)
+	}
+	result.Jobs = s.most
+	return result
+}

@@ -1,0 +1,153 @@
+package apptest
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/apptest/fixture"
+	"mailproof/apptest/record"
+	"mailproof/harness/verify"
+	"mailproof/internal/sleep"
+	"mailproof/internal/testwait"
+	"mailproof/reports"
+)
+
+func TestABusyMachineExplainsNoLossOfASenderThatHadTheCPU(t *testing.T) {
+	type result = reports.ApplicationFault
+	lost := result{Verdict: verify.Fail, Expected: 20, Arrived: 19, Lost: 1}
+	for name, c := range map[string]struct {
+		result  result
+		each    pressure
+		within  time.Duration
+		doubted bool
+	}{
+		"an idle sender":                  {lost, crowded, time.Minute, false},
+		"a sender that waits for the CPU": {lost, starved, time.Minute, true},
+		"a short wait":                    {lost, crowded, 5 * time.Second, true},
+		"a job that pending counts":       {result{Verdict: verify.Undecided, Expected: 20, Arrived: 19, Late: 1}, crowded, time.Minute, false},
+		"an email that came late":         {result{Verdict: verify.Fail, Expected: 20, Arrived: 20, Late: 1}, crowded, time.Minute, true},
+		"a fault without effect":          {result{Verdict: verify.Invalid}, crowded, time.Minute, true},
+	} {
+		ticks := slices.Repeat([]pressure{c.each}, int(c.within/tick))
+		require.Equal(t, c.doubted, doubt(c.result, ticks, c.within) != "", name)
+	}
+}
+
+func TestAJobNeedsTheCPUOnlyWhileOneOfItsProcessesComputes(t *testing.T) {
+	cmd := exec.Command("sh", "-c", "read line; timeout 600 sh -c 'while :; do :; done' & read line; kill $!; wait")
+	input, err := cmd.StdinPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	defer func() { require.NoError(t, errors.Join(input.Close(), cmd.Wait())) }()
+	j := &job{cmd: cmd}
+	inARow := 0
+	stays := func(want bool) bool {
+		inARow++
+		if j.needsCPU(new(meter).read()) != want {
+			inARow = 0
+		}
+		return inARow >= 5
+	}
+	testwait.Until(t, func() bool { return stays(false) }, "the shell waits")
+	_, err = input.Write([]byte("\n"))
+	require.NoError(t, err)
+	inARow = 0
+	testwait.Until(t, func() bool { return stays(true) }, "its grandchild computes")
+}
+
+// losing runners lose an email under each fault, in a minute. The machine is full while too many of them run.
+type losing struct {
+	dir     string
+	lost    Record
+	tooMany int
+	mu      sync.Mutex
+	running int
+	// beside has the number of other runs at the beginning of each run of a fault.
+	beside map[string][]int
+	// calm is true once the first runs have all ended.
+	calm bool
+}
+
+func (l *losing) do(ctx context.Context, t task, _ func(string)) outcome {
+	l.mu.Lock()
+	l.beside[t.Fault] = append(l.beside[t.Fault], l.running)
+	l.running++
+	l.mu.Unlock()
+	sleep.For(ctx, time.Minute+tick/2)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.running--
+	if l.running == 0 {
+		l.calm = true
+	}
+	r := l.lost
+	r.Fault = t.Fault
+	return outcome{Record: r, err: os.MkdirAll(filepath.Join(l.dir, t.Fault), 0o755)}
+}
+
+func (l *losing) close() error { return nil }
+
+// crowdedTest runs three faults that lose an email. If calmsDown, only their first runs fill the machine.
+func crowdedTest(t *testing.T, saved fixture.Saved, calmsDown bool, change func(*schedule)) (*losing, reports.Application) {
+	t.Helper()
+	l := &losing{lost: saved.Records[0], tooMany: 3, beside: map[string][]int{}}
+	l.lost.Steps = nil // the clock was not moved
+	s := new(pretended).schedule(t, func() load {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.running < l.tooMany || (l.calm && calmsDown) {
+			return quietMachine()
+		}
+		return load{own: 2}
+	})
+	l.dir, s.first = s.Dir, l
+	s.newRunner = func(string, bool) (runner, error) { return l, nil }
+	s.learned, s.File.Within = saved.Learned, time.Minute
+	change(s)
+	require.NoError(t, s.judgeWith(nil))
+	faults, err := choose([]string{"reply-lost", "disconnected", "rejected-once"})
+	require.NoError(t, err)
+	require.NoError(t, s.runFaults(t.Context(), faults, 3))
+	return l, s.conclude(faults)
+}
+
+func TestRepeats(t *testing.T) {
+	saved := fixture.ReadCase(t, "judge/testdata/records/dual-write.json.gz")
+	updates := func(s *schedule) { s.UpdateBaseline = func([]record.Known) error { return nil } }
+	for name, c := range map[string]struct {
+		calmsDown   bool
+		change      func(*schedule)
+		beside      []int // the runs of the last fault
+		unconfirmed int
+	}{
+		"run side by side":                           {true, func(*schedule) {}, []int{2, 2}, 0},
+		"run alone if the machine is full again":     {false, updates, []int{2, 2, 0}, 0},
+		"end with the first confirmed failure":       {false, func(*schedule) {}, []int{2, 2}, 2},
+		"are left out if the test fails in any case": {true, func(s *schedule) { s.failed = true }, []int{2}, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, result := crowdedTest(t, saved, c.calmsDown, c.change)
+				require.Equal(t, c.beside, l.beside["rejected-once"])
+				require.Equal(t, verify.Fail, result.Verdict)
+				checked, err := Check(l.dir)
+				require.NoError(t, err)
+				for _, r := range []reports.Application{result, checked} {
+					require.Len(t, r.Faults, 3)
+					marked := slices.DeleteFunc(r.Faults, func(f reports.ApplicationFault) bool { return f.Unconfirmed == "" })
+					require.Len(t, marked, c.unconfirmed)
+				}
+			})
+		})
+	}
+}

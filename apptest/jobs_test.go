@@ -1,0 +1,247 @@
+package apptest
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/apptest/fixture"
+	"mailproof/harness/verify"
+	"mailproof/internal/sleep"
+	"mailproof/reports"
+)
+
+// pretended runners need a minute for each fault, and count what happens to them.
+type pretended struct {
+	started, closed, running atomic.Int32
+	failing                  string // a fault that has an error beside others
+	takesEffect              bool   // or each fault is skipped
+}
+
+type pretendedRunner struct {
+	*pretended
+	beside bool
+}
+
+func (r pretendedRunner) do(ctx context.Context, t task, progress func(string)) outcome {
+	progress("pretends")
+	r.running.Add(1)
+	defer r.running.Add(-1)
+	if !sleep.For(ctx, time.Minute+tick/2) {
+		return outcome{err: ctx.Err()}
+	}
+	if r.beside && t.Fault == r.failing {
+		return outcome{err: errors.New("address already in use")}
+	}
+	if r.takesEffect {
+		return outcome{Record: Record{Format: 1, Fault: t.Fault, Witness: "pretended"}}
+	}
+	return outcome{Record: Record{Format: 1, Fault: t.Fault, Skipped: "pretended"}}
+}
+
+func (r pretendedRunner) close() error {
+	r.closed.Add(1)
+	return nil
+}
+
+func (p *pretended) schedule(t *testing.T, now func() load) *schedule {
+	return &schedule{
+		Config: Config{Dir: t.TempDir(), Begin: func(_, _ string) {}, Progress: func(string) {}, Done: func(reports.ApplicationFault) {}},
+		Jobs:   Jobs{Say: func(string) {}}, load: now, first: pretendedRunner{p, false},
+		records: map[string]Record{}, repeats: map[string]*repeat{},
+		newRunner: func(_ string, beside bool) (runner, error) {
+			p.started.Add(1)
+			return pretendedRunner{p, beside}, nil
+		},
+	}
+}
+
+func quietMachine() load { return load{free: 2} }
+
+func TestRunsBeginWhenThereIsRoom(t *testing.T) {
+	for name, c := range map[string]struct {
+		jobs, most int
+		each       float64       // cores that a run uses
+		others     float64       // cores that other programs use
+		cpu        time.Duration // of a fault-free run
+	}{
+		"waiting runs, all at once":          {jobs: 6, most: 6},
+		"heavy runs that are still idle":     {jobs: 6, most: 2, cpu: 2 * time.Minute},
+		"the same on a busy machine":         {jobs: 6, most: 1, cpu: 2 * time.Minute, others: 1},
+		"heavy runs that then wait":          {jobs: 6, most: 4, cpu: 40 * time.Second},
+		"no more than jobs":                  {jobs: 3, most: 3},
+		"busy runs, one for each core":       {jobs: 6, most: 2, each: 1},
+		"runs that never rest":               {jobs: 6, most: 5, each: 0.4},
+		"waiting runs on a busy machine":     {jobs: 6, most: 6, others: 2},
+		"busy runs on a busy machine, alone": {jobs: 6, most: 1, each: 1, others: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var p pretended
+				s := p.schedule(t, func() load {
+					own := c.each * float64(p.running.Load())
+					return load{own: own, free: max(0, 2-own-c.others)}
+				})
+				s.admission.cpu = c.cpu
+				require.NoError(t, s.runFaults(t.Context(), Faults()[:6], c.jobs))
+				require.Len(t, s.records, 6)
+				require.Equal(t, c.most, s.most)
+				require.EqualValues(t, c.most, p.started.Load(), "services are used again")
+				require.Equal(t, p.started.Load(), p.closed.Load())
+			})
+		})
+	}
+}
+
+func TestAPauseOfHeavyRunsIsNoRoom(t *testing.T) {
+	a, old := admission{cpu: time.Minute}, []time.Duration{time.Hour, time.Hour}
+	require.False(t, a.admits(load{own: 2}, old))
+	var idle time.Duration
+	for ; !a.admits(quietMachine(), old) && idle < time.Minute; idle += tick {
+	}
+	require.InDelta(t, 7, idle.Seconds(), 3)
+}
+
+func TestFaultsRunByPriorityOrWithTheSlowestBesideTheQuickOnes(t *testing.T) {
+	names := []string{"replies-lost", "rejected-after-dot", "stopped", "silent-connection", "step-fails", "reply-lost"}
+	for jobs, want := range map[int][]string{
+		1: {"reply-lost", "step-fails", "stopped", "rejected-after-dot", "replies-lost", "silent-connection"},
+		2: {"reply-lost", "silent-connection", "step-fails", "stopped", "replies-lost", "rejected-after-dot"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := new(pretended).schedule(t, quietMachine)
+			var ended []string
+			s.Done = func(f reports.ApplicationFault) { ended = append(ended, f.Name) }
+			chosen, err := choose(names)
+			require.NoError(t, err)
+			require.NoError(t, s.runFaults(t.Context(), chosen, jobs))
+			require.Equal(t, want, ended)
+		})
+	}
+}
+
+func TestJobsThatTheCPUKeepsUnusedAreMentionedOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		asked, said int
+		now         load
+	}{
+		"a busy machine":  {asked: 2, said: 1, now: load{own: 1}},
+		"a quiet machine": {asked: 2, now: quietMachine()},
+		"without --jobs":  {now: load{own: 1}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, said := new(pretended).schedule(t, func() load { return c.now }), 0
+			s.Most, s.Say = c.asked, func(string) { said++ }
+			require.NoError(t, s.runFaults(t.Context(), Faults()[:4], 2))
+			require.Equal(t, c.said, said, name)
+		})
+	}
+}
+
+func TestAnUnfinishedTestReportsNoPass(t *testing.T) {
+	saved := fixture.ReadCase(t, "judge/testdata/records/control.json.gz")
+	s := new(pretended).schedule(t, quietMachine)
+	var got []verify.Verdict
+	s.interim = func(now Interim) { got = append(got, now.Result.Verdict) }
+	s.learned, s.chosen = saved.Learned, []Fault{{Name: saved.Records[0].Fault}, {Name: saved.Records[1].Fault}}
+	for i, f := range s.chosen {
+		s.keep(f, saved.Records[i])
+	}
+	require.Equal(t, []verify.Verdict{verify.Undecided, verify.Pass}, got)
+}
+
+func TestAFaultWithAnErrorBesideOthersRunsAgainAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		faults := Faults()[:3]
+		p := pretended{failing: faults[0].Name}
+		s := p.schedule(t, quietMachine)
+		require.NoError(t, os.Mkdir(filepath.Join(s.Dir, p.failing), 0o755))
+		require.NoError(t, s.runFaults(t.Context(), faults, 3))
+		result := s.conclude(faults)
+		result.Faults = result.Faults[len(result.Faults)-len(faults):] // nothing was learned, which is a finding
+		require.Equal(t, p.failing, result.Faults[0].Name, "the order is the usual one")
+		require.Contains(t, result.Faults[0].Alone, "address already in use")
+		require.Empty(t, result.Faults[1].Alone)
+		require.DirExists(t, filepath.Join(s.Dir, p.failing+".beside"))
+	})
+}
+
+func TestAnInterruptionBeginsNothingAndEndsEachJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pretended
+		s := p.schedule(t, quietMachine)
+		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+		defer cancel()
+		require.NoError(t, s.runFaults(ctx, Faults(), 2))
+		require.Len(t, s.records, 2)
+		require.EqualValues(t, 2, p.closed.Load())
+		require.NotEmpty(t, s.conclude(Faults()).NotTested)
+		require.Len(t, s.conclude(Faults()).Unfinished, len(Faults())-2)
+	})
+}
+
+func TestOnlyWhatCrowdingCanCauseIsDoubted(t *testing.T) {
+	type result = reports.ApplicationFault
+	for name, c := range map[string]struct {
+		result  result
+		doubted bool
+	}{
+		"pass":                       {result{Verdict: verify.Pass}, false},
+		"a fault without effect":     {result{Verdict: verify.Invalid}, true},
+		"late":                       {result{Verdict: verify.Undecided, Late: 1}, true},
+		"not arrived in real time":   {result{Verdict: verify.Fail, Lost: 1}, true},
+		"lost, with the clock moved": {result{Verdict: verify.Fail, Lost: 1, ClockMoved: true}, false},
+		"refused for good":           {result{Verdict: verify.Fail, Lost: 1, Causes: []reports.ApplicationCause{{ID: "request-refused"}}}, false},
+		"a duplicate":                {result{Verdict: verify.Fail, Lost: 1, Avoidable: 1}, false},
+		"an unavoidable duplicate":   {result{Verdict: verify.Fail, Unavoidable: 1}, false},
+		"an unexpected email":        {result{Verdict: verify.Fail, Lost: 1, Unexpected: 1}, false},
+	} {
+		busy, calm := slices.Repeat([]pressure{crowded}, 10), make([]pressure, 10)
+		require.Equal(t, c.doubted, doubt(c.result, slices.Concat(calm, busy), 10*tick) != "", name)
+		require.Empty(t, doubt(c.result, calm, 10*tick), name)
+		require.Equal(t, c.result.Verdict == verify.Invalid, doubt(c.result, slices.Concat(busy, calm), 10*tick) != "", "%s, after a calm wait", name)
+	}
+}
+
+func TestJobsFollowTheCostOfARun(t *testing.T) {
+	const megabyte = 1 << 20
+	for name, c := range map[string]struct {
+		cost cost
+		jobs int
+	}{
+		"light":            {cost{services: 0.02, seconds: 3, memory: 50 * megabyte}, 20},
+		"much memory":      {cost{seconds: 3, memory: 1400 * megabyte}, 3},
+		"more than is had": {cost{seconds: 3, memory: 9000 * megabyte}, 1},
+		"slow services":    {cost{services: 40, seconds: 10, memory: 500 * megabyte}, 4},
+		"a shared file":    {cost{shared: "/srv/shop.db"}, 1},
+	} {
+		jobs, why := c.cost.jobs(20, 2, 8000*megabyte)
+		require.Equal(t, c.jobs, jobs, name)
+		require.Equal(t, jobs < 20, why != "", name)
+	}
+}
+
+func TestTheLastLineNamesWhatACrowdedRunMissed(t *testing.T) {
+	saved := fixture.ReadCase(t, "judge/testdata/records/dual-write.json.gz")
+	synctest.Test(t, func(t *testing.T) {
+		s, first := new(pretended).schedule(t, quietMachine), saved.Records[0]
+		s.learned, s.File.Within, first.Steps = saved.Learned, time.Second, nil
+		f := Fault{Name: first.Fault}
+		require.NoError(t, s.judgeWith(nil))
+		require.NoError(t, s.settle(&attempt{fault: f, outcome: outcome{Record: first}, ticks: []pressure{crowded}}))
+		require.NoError(t, os.Mkdir(filepath.Join(s.Dir, f.Name), 0o755))
+		require.NoError(t, s.runAlone(t.Context(), f))
+		checked, err := Check(s.Dir)
+		require.NoError(t, err)
+		require.Contains(t, checked.Headline(), "had not arrived in a first run")
+		require.Equal(t, checked.Headline(), s.conclude([]Fault{f}).Headline())
+	})
+}

@@ -1,0 +1,198 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"mailproof/apptest/facts"
+	"mailproof/apptest/traits"
+	"mailproof/harness/verify"
+	"mailproof/reports"
+)
+
+// addStepRows returns what was not tested of them. A step that most runs do not have, such as the write of a
+// timer, is shown only if breaking it did harm.
+func addStepRows(result *reports.Application, records []Record) []string {
+	rows, runs := facts.StepRows(records)
+	var untested []facts.Gap
+	for _, s := range rows {
+		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, Detail: s.Detail, SQL: s.SQL}
+		var gaps []facts.Gap
+		for _, fault := range facts.StepFaults {
+			label, seen := s.Labels[fault]
+			c := cell(result.Faults, fault, label)
+			switch {
+			case s.SendsEmail():
+				c = wholeRun(result.Faults, traits.Of(fault).AtFinalDot, s.Label())
+			case !seen:
+				if c.Label = s.Label(); slices.ContainsFunc(rows, func(other facts.StepRow) bool { return other.Labels[fault] != "" }) {
+					gaps = append(gaps, facts.Gap{Fault: fault, Label: s.Label(), Why: "that run did not see this step"})
+				}
+			case c.Result == reports.CaseUntried && c.Why != "":
+				gaps = append(gaps, facts.Gap{Fault: fault, Label: label, Why: c.Why})
+			}
+			row.Cells = append(row.Cells, c)
+		}
+		if 2*len(s.Labels) >= runs || slices.ContainsFunc(row.Cells, harmed) {
+			result.Steps, untested = append(result.Steps, row), append(untested, gaps...)
+		}
+	}
+	for _, r := range facts.RecordsOf(records) {
+		untested = slices.Concat(untested, addStatementRows(result, r), r.UncancelledSteps(), r.CommitsNotOvertaken())
+	}
+	return describeGaps(untested, records)
+}
+
+// addStatementRows shows the statements whose error did harm, each before the next step. It returns the errors
+// with an open connection that were not tried, unless the cell of their step says so.
+func addStatementRows(result *reports.Application, r *facts.Record) (untested []facts.Gap) {
+	rejected := facts.Filter(r.AllCases(), func(p facts.Case) bool { return p.Rejected && p.AtStep() })
+	for _, p := range slices.SortedStableFunc(slices.Values(rejected), facts.ByPosition) {
+		c, s := cell(result.Faults, r.Fault, p.Label), p.Row()
+		if p.Untried != "" && (p.AtStatement() || c.Result != reports.CaseUntried) {
+			untested = append(untested, facts.Gap{Fault: r.Fault, Label: p.Label + either(p.AtStatement(), "", " with an open connection"), Why: p.Untried})
+		}
+		if !p.AtStatement() || !harmed(c) {
+			continue
+		}
+		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, SQL: s.SQL}
+		for _, fault := range facts.StepFaults {
+			row.Cells = append(row.Cells, cell(nil, fault, p.Label))
+		}
+		row.Cells[slices.Index(facts.StepFaults, r.Fault)] = c
+		next := slices.IndexFunc(result.Steps, func(row reports.ApplicationCrashRow) bool {
+			return p.Position() < len(r.Breaks.Steps) && row.Label() == r.Breaks.Steps[p.Position()].Label()
+		})
+		if next < 0 {
+			next = len(result.Steps)
+		}
+		result.Steps = slices.Insert(result.Steps, next, row)
+	}
+	return untested
+}
+
+func harmed(c reports.ApplicationCase) bool {
+	return !slices.Contains([]string{reports.CaseSafe, reports.CaseTwice, reports.CaseUntried}, c.Result)
+}
+
+// addCrashTable puts together the cases of all runs, and says what they have not tested.
+func addCrashTable(result *reports.Application, records []Record) {
+	var services, untested, unbroken []string
+	records = withContinued(records)
+	for _, r := range records {
+		if facts.Watched(r.Fault) && r.Inapplicable && r.Breaks == nil {
+			untested = append(untested, "the gap between an order and its email ("+r.Skipped+")")
+		}
+		if r.Breaks == nil {
+			continue
+		}
+		if len(r.Orders) == 0 && r.Skipped == "" && r.Schedule == nil {
+			untested = append(untested, "the gap between an order and its email ("+NoOrder+")")
+		}
+		unbroken = union(unbroken, r.Breaks.Unbroken...)
+		for _, why := range r.Breaks.Unseen {
+			untested = append(untested, "steps that the proxy could not read ("+why+")")
+		}
+		for _, c := range r.Breaks.Cases {
+			if c.Untried != "" && (len(r.Breaks.Steps) == 0 || r.Skipped != "") { // the others are in the rows
+				untested = append(untested, fmt.Sprintf("%s at %s (%s)", r.Fault, c.Label, c.Untried))
+			}
+			if slices.Contains(facts.ServiceFaults, r.Fault) && !slices.Contains(services, c.Label) {
+				services = append(services, c.Label)
+			}
+		}
+	}
+	steps, _ := facts.StepRows(records)
+	unbroken = slices.DeleteFunc(unbroken, func(label string) bool { // another run may have seen it in each order
+		return slices.ContainsFunc(steps, func(s facts.StepRow) bool { return s.Label() == label })
+	})
+	if len(unbroken) > 0 {
+		untested = append(untested, "writes that a timer makes between the orders ("+Some(unbroken)+")")
+	}
+	ordered := slices.ContainsFunc(records, func(r Record) bool { return len(r.Orders) > 0 })
+	if len(steps) > 0 && ordered && !slices.ContainsFunc(steps, facts.StepRow.InDatabase) {
+		untested = append(untested, "writes to a database (none was seen; SQLite has no connection)")
+	}
+	result.NotTested = union(result.NotTested, append(untested, addStepRows(result, records)...)...)
+	for _, name := range services {
+		row := reports.ApplicationCrashRow{Name: name}
+		for _, fault := range serviceColumns(records) {
+			row.Cells = append(row.Cells, cell(result.Faults, fault, name))
+		}
+		result.Services = append(result.Services, row)
+	}
+}
+
+// serviceColumns has the long faults only if one of them has run.
+func serviceColumns(records []Record) []string {
+	if slices.ContainsFunc(records, func(r Record) bool { return traits.Of(r.Fault).Outage > 0 }) {
+		return facts.ServiceFaults
+	}
+	return facts.Filter(facts.ServiceFaults, func(fault string) bool { return traits.Of(fault).Outage == 0 })
+}
+
+func cell(all []reports.ApplicationFault, fault, label string) reports.ApplicationCase {
+	for _, f := range all {
+		if i := slices.IndexFunc(f.Cases, func(c reports.ApplicationCase) bool { return c.Label == label }); f.Name == fault && i >= 0 {
+			c := f.Cases[i]
+			c.Fault = fault
+			return c
+		}
+	}
+	return reports.ApplicationCase{Label: label, Result: reports.CaseUntried}
+}
+
+// wholeRun is the cell of a step that a fault of the mail server breaks.
+func wholeRun(all []reports.ApplicationFault, fault, label string) reports.ApplicationCase {
+	c := reports.ApplicationCase{Label: label, Result: reports.CaseUntried}
+	i := slices.IndexFunc(all, func(f reports.ApplicationFault) bool { return f.Name == fault })
+	if i < 0 || all[i].Verdict == verify.SkippedRun || all[i].Verdict == verify.Invalid {
+		return c
+	}
+	f := all[i]
+	when := func(ok bool, result string) string { return either(ok, result, "") }
+	c.Fault, c.Why = fault, f.Text
+	c.Result = cmp.Or(when(f.Unexpected > 0, reports.CaseUnexpected), when(f.Lost > 0 && f.Verdict != verify.Undecided, reports.CaseMissing),
+		when(f.Unusable > 0, reports.CaseUnusable), when(f.OrdersHung > 0, reports.CaseHangs),
+		when(f.Avoidable+f.Again > 0, reports.CaseAvoidable), when(f.Verdict == verify.Undecided, reports.CaseUndecided),
+		when(f.Unavoidable > 0, reports.CaseTwice), reports.CaseSafe)
+	return c
+}
+
+// describeGaps says each reason once for the faults that have missed the same steps. A job queue can have twenty steps.
+func describeGaps(gaps []facts.Gap, records []Record) (text []string) {
+	var (
+		order  []facts.Gap // without labels
+		labels = map[facts.Gap][]string{}
+		noMore = "the run had too few orders"
+	)
+	for _, g := range gaps {
+		key := facts.Gap{Fault: g.Fault, Why: g.Why}
+		if labels[key] == nil {
+			order = append(order, key)
+		}
+		labels[key] = append(labels[key], g.Label)
+	}
+	for _, r := range facts.RecordsOf(records) {
+		noMore = cmp.Or(r.NoMoreOrders, noMore)
+	}
+	for len(order) > 0 {
+		first := order[0]
+		var names []string
+		order = slices.DeleteFunc(order, func(g facts.Gap) bool {
+			same := g.Why == first.Why && slices.Equal(labels[g], labels[first])
+			if same {
+				names = append(names, g.Fault)
+			}
+			return same
+		})
+		why := first.Why
+		if why == facts.NoCustomerLeft {
+			why = noMore
+		}
+		text = append(text, fmt.Sprintf("%s at %s (%s)", strings.Join(names, ", "), Some(labels[first]), why))
+	}
+	return text
+}

@@ -1,0 +1,104 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"mailproof/apptest/facts"
+	"mailproof/harness/verify"
+	"mailproof/internal/percentile"
+	"mailproof/reports"
+)
+
+const (
+	largerFlood = "Let flood order more emails: the mail server takes %s for each, and they must last until the orders have their emails"
+	// minFreeCPU is the number of unused cores below which a machine is too busy to time emails.
+	minFreeCPU = 0.15
+)
+
+// p95 is the time that 95 % do not exceed, by the nearest rank. There must be a timing.
+func p95(all []facts.Timing, of func(facts.Timing) time.Duration) time.Duration {
+	times := make([]time.Duration, len(all))
+	for i, t := range all {
+		times[i] = of(t)
+	}
+	slices.Sort(times)
+	return percentile.Of(times, 0.95)
+}
+
+func took(t facts.Timing) time.Duration { return t.Took }
+
+func notArrived(t facts.Timing) bool { return !t.Arrived }
+
+// floodTimes compares the time from an order to its emails with allow.p95. It is zero for a run without a flood.
+type floodTimes struct {
+	verdict      verify.Verdict
+	reason       string
+	idle, behind time.Duration // p95
+	missing      int
+}
+
+func timeFlood(r *facts.Run) (f floodTimes) {
+	if r.Flood == nil {
+		return f
+	}
+	idle, behind := r.Timings()
+	f.verdict, f.reason = judgeTimes(r, idle, behind)
+	if len(idle) > 0 && len(behind) > 0 && r.Flood.Failed == "" {
+		f.idle, f.behind, f.missing = p95(idle, took), p95(behind, took), len(facts.Filter(behind, notArrived))
+	}
+	return f
+}
+
+func judgeTimes(r *facts.Run, idle, behind []facts.Timing) (verify.Verdict, string) {
+	flood, maxP95 := r.Flood, r.Allow.MostP95()
+	switch {
+	case len(idle) == 0, slices.ContainsFunc(idle, notArrived):
+		return verify.Invalid, fmt.Sprintf("before the flood, the orders failed or their emails had not arrived within %s", About(r.Within))
+	case flood.Failed != "":
+		return verify.Invalid, "the command failed: " + flood.Failed
+	case len(behind) == 0:
+		return verify.Invalid, fmt.Sprintf("no order could be timed behind the flood: no bulk email came within %s, or the orders failed (see flood.log and order.log)", About(r.Within))
+	}
+	before, after := p95(idle, took), p95(behind, took)
+	missing := len(facts.Filter(behind, notArrived))
+	text := fmt.Sprintf("p95 from an order to its emails, with no process killed: %s idle, %s%s behind the bulk emails; allowed: %s",
+		tenths(before), either(missing > 0, "more than ", ""), tenths(after), maxP95)
+	// On any machine, the orders wait for as long as the mail server takes for the bulk emails in front of them.
+	certain := p95(behind, func(o facts.Timing) time.Duration {
+		return time.Duration(o.Ahead) * facts.BulkSendTime / time.Duration(r.Parallel)
+	})
+	waited := func(o facts.Timing) bool { return o.Took > maxP95 && (o.Ahead > 0 || o.Overtook) }
+	switch {
+	case after > maxP95 && certain <= maxP95 && flood.FreeCPU < minFreeCPU:
+		return verify.Invalid, text + ". Not judged: the machine was too busy to time emails"
+	case after > maxP95 && before > maxP95 && certain <= maxP95:
+		return verify.Undecided, text + ". The emails take longer without the flood too: raise allow.p95"
+	case after > maxP95 && slices.ContainsFunc(behind, waited):
+		return verify.Fail, text
+	case after > maxP95, missing > 0:
+		return verify.Invalid, text + ". Not judged: the flood was not waiting, or the run ended at its limit of emails"
+	case 2*len(facts.Filter(behind, func(o facts.Timing) bool { return o.Overtook })) < len(behind):
+		return verify.Invalid, fmt.Sprintf("%s. Not judged: the flood was over too soon. "+largerFlood, text, facts.BulkSendTime)
+	}
+	return verify.Pass, text
+}
+
+func checkFlood(r *facts.Run) (all []finding) {
+	if timeFlood(r).verdict != verify.Fail {
+		return nil
+	}
+	_, behind := r.Timings()
+	for _, o := range facts.Filter(behind, func(o facts.Timing) bool { return o.Took > r.Allow.MostP95() }) {
+		f := newFinding(r, slow, because(behindBulk, "it took longer than allow.p95, while bulk emails were sent"), reports.MailDelayed, o.Email, r.Usual[o.Email][0].Subject, nil)
+		end := reports.ApplicationMoment{Seconds: o.Took.Seconds(), Kind: reports.MomentStored, Text: fmt.Sprintf("arrived, after %d bulk emails", o.Ahead)}
+		if !o.Arrived {
+			f.mail.What, f.mail.Detail = reports.MailNotArrived, "it still waited behind the bulk emails when the run ended"
+			end.Kind, end.Text = reports.MomentEvent, fmt.Sprintf("not arrived, after %d bulk emails", o.Ahead)
+		}
+		f.mail.SetMoments([]reports.ApplicationMoment{{Kind: reports.MomentEvent, Text: "the customer ordered"}, end})
+		all = append(all, f)
+	}
+	return all
+}

@@ -1,0 +1,38 @@
+package apptest
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/apptest/facts"
+	"mailproof/harness/faults"
+)
+
+func TestOutageThatCannotBePreparedIsOnlyCleanedUp(t *testing.T) {
+	for want, prepareErr := range map[string]error{"prepare step cleanup": nil, "prepare cleanup": errors.New("rule refused")} {
+		var calls []string
+		called := func(name string, err error) error {
+			calls = append(calls, name)
+			return err
+		}
+		outage := faults.Outage{
+			Prepare: func(context.Context) error { return called("prepare", prepareErr) },
+			Cleanup: func(context.Context) error { return called("cleanup", nil) },
+		}
+		require.Equal(t, prepareErr, during(t.Context(), outage, func() error { return called("step", nil) }))
+		require.Equal(t, want, strings.Join(calls, " "))
+	}
+}
+
+func TestLargeClockStepsNeedAQueueWhoseRetriesAreAllOverdue(t *testing.T) {
+	overdue := facts.Retry{Delay: time.Second, Ahead: time.Minute}
+	require.True(t, allOverdue([]facts.Retry{overdue}, time.Hour))
+	require.False(t, allOverdue(nil, time.Hour), "no queue is seen")
+	require.False(t, allOverdue([]facts.Retry{overdue, {Delay: time.Hour, Ahead: 2 * time.Hour}}, time.Hour))
+	require.False(t, allOverdue([]facts.Retry{overdue, {}}, time.Hour), "a retry without a due time")
+}

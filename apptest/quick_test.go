@@ -1,0 +1,62 @@
+package apptest
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/apptest/record"
+	"mailproof/harness/faults"
+)
+
+func TestAQuickTestRunsTheFurtherFaultsThatFit(t *testing.T) {
+	names := []string{"reply-lost", "refused", "long-outage", "rejected-after-dot", "idle-closed", "silent-connection"}
+	known := []record.Known{{Faults: []string{"idle-closed"}}}
+	for name, c := range map[string]struct { // each run takes a minute
+		jobs     int
+		limit    time.Duration
+		baseline []record.Known
+		leftOut  []string
+	}{
+		"no time, so only the quick ones":    {jobs: 6, leftOut: names[2:]},
+		"all fit":                            {jobs: 6, limit: 2 * time.Minute},
+		"a long one gives way":               {jobs: 6, limit: 70 * time.Second, leftOut: []string{"long-outage"}},
+		"a known finding costs its wait":     {jobs: 6, limit: 70 * time.Second, baseline: known, leftOut: []string{"long-outage", "idle-closed"}},
+		"a silent connection is cut off":     {jobs: 6, limit: 50 * time.Second, leftOut: []string{"long-outage", "silent-connection"}},
+		"one at a time, as long as they fit": {jobs: 1, limit: 270 * time.Second, leftOut: []string{"idle-closed", "silent-connection"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := pretended{takesEffect: true}
+				s := p.schedule(t, quietMachine)
+				s.budget = &budget{end: time.Now().Add(c.limit), faultFree: 10 * time.Second, within: time.Minute, baseline: c.baseline}
+				faults, err := choose(names)
+				require.NoError(t, err)
+				require.NoError(t, s.runFaults(t.Context(), faults, c.jobs))
+				require.ElementsMatch(t, c.leftOut, s.leftOut)
+				require.Len(t, s.records, len(names)-len(c.leftOut))
+				require.Empty(t, s.conclude(faults).Unfinished)
+				require.Equal(t, p.started.Load(), p.closed.Load())
+			})
+		})
+	}
+}
+
+func TestAQuickTestWithEveryFaultIsAWholeOne(t *testing.T) {
+	s := new(pretended).schedule(t, quietMachine)
+	for _, f := range FaultsOf(s.File) {
+		require.NotContains(t, s.quickNote(), "whole test")
+		s.records[f.Name] = Record{}
+	}
+	require.Contains(t, s.quickNote(), "whole test")
+	s.records[faults.StepSlow] = Record{Breaks: &record.Breaks{Cases: []faults.Case{{Untried: faults.NotInQuickTest}}}}
+	require.NotContains(t, s.quickNote(), "whole test")
+}
+
+func TestAQuickTestAlwaysHoldsTheCommitOfAnOrder(t *testing.T) {
+	slow := Fault{Name: faults.StepSlow}
+	require.True(t, (&budget{}).allows(slow, 1, false))
+	require.False(t, (&budget{workload: true}).allows(slow, 1, false))
+}

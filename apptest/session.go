@@ -1,0 +1,218 @@
+package apptest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+
+	"mailproof/apptest/facts"
+	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
+	"mailproof/harness/faults"
+	"mailproof/internal/sleep"
+	"mailproof/reports"
+)
+
+// Session runs one application with any number of schedules. Calls of Run may overlap.
+type Session struct {
+	Menu Menu
+	// Parallel is how many runs the machine takes at a time.
+	Parallel int
+
+	schedule *schedule
+	machine  sync.RWMutex // locked by a run that nothing may disturb
+	stop     func()
+
+	mu            sync.Mutex // guards what follows
+	alone, beside runners
+	running       map[string]*attempt
+	// crowded are the folders of the runs that lacked emails and were repeated alone. missed counts the
+	// emails that they lacked, and missedAgain those that their repeats did.
+	crowded             []string
+	missed, missedAgain int
+}
+
+// Tried is the run of a [Schedule].
+type Tried struct {
+	Result reports.ApplicationFault
+	// Broken names the checks that fail, the worst first.
+	Broken []string
+	// Chains says for each chain that was begun what it has done.
+	Chains []faults.Met
+	record Record
+}
+
+// Names reports whether an email of this customer is a finding.
+func (t Tried) Names(customer string) bool {
+	return slices.ContainsFunc(t.Result.Causes, func(c reports.ApplicationCause) bool {
+		return slices.ContainsFunc(c.Emails, func(m reports.ApplicationMail) bool { return m.Recipient == customer })
+	})
+}
+
+// Open learns which emails the application sends. With jobs, each run has a network of its own, as in
+// [RunJobs]; with nil they run in this process, one at a time. The session must be closed after an error too.
+func Open(ctx context.Context, c Config, jobs *Jobs) (*Session, error) {
+	t := inProcess(c)
+	if jobs != nil {
+		t = inJobs(c, *jobs)
+	}
+	s := &Session{Parallel: 1, schedule: t, running: map[string]*attempt{}, stop: func() {}}
+	s.beside.start = t.newRunner
+	s.alone.start = func(services string, _ bool) (runner, error) { return t.newRunner(services+"-alone", false) }
+	var err error
+	if t.first, err = s.alone.take(); err != nil {
+		return s, err
+	}
+	s.alone.giveBack(t.first, true)
+	t.Begin("no fault", "two runs, to learn which emails the application sends")
+	needed, err := t.learn(ctx, t.Most == 0)
+	if err != nil {
+		return s, err
+	}
+	if s.Menu, s.Parallel = c.menu(t.learned), t.Most; t.Most == 0 {
+		const runs = 30 // of a usual search
+		s.Parallel, _ = needed.jobs(runs, runtime.GOMAXPROCS(0), freeMemory())
+		s.Parallel = min(s.Parallel, 2*runtime.GOMAXPROCS(0))
+	}
+	if s.Parallel > 1 {
+		s.watchLoad()
+	}
+	return s, nil
+}
+
+func (s *Session) watchLoad() {
+	ctx, stop := context.WithCancel(context.Background())
+	s.stop = stop
+	go func() {
+		for sleep.For(ctx, tick) {
+			now := s.schedule.load()
+			s.mu.Lock()
+			count(s.running, now)
+			s.mu.Unlock()
+		}
+	}()
+}
+
+// Close ends the services.
+func (s *Session) Close() error {
+	s.stop()
+	return errors.Join(s.beside.close(), s.alone.close())
+}
+
+// Run runs a schedule in a folder below that of the session. If other runs may have caused its result, it
+// runs it again alone, and says so in [reports.ApplicationFault.Alone].
+func (s *Session) Run(ctx context.Context, plan Schedule, dir string) (Tried, error) {
+	name, err := filepath.Rel(s.schedule.Dir, dir)
+	if err != nil {
+		return Tried{}, err
+	}
+	why, missed := "", 0
+	if s.Parallel > 1 {
+		s.machine.RLock()
+		a := s.attempt(ctx, &s.beside, plan, name)
+		s.machine.RUnlock()
+		if why = s.schedule.doubted(a); why == "" {
+			return s.tried(a.outcome.Record, ""), nil
+		}
+		missed = s.schedule.missedIn(a)
+	}
+	s.machine.Lock()
+	defer s.machine.Unlock()
+	if missed > 0 && ctx.Err() == nil {
+		if err := s.keepCrowded(dir); err != nil {
+			return Tried{}, err
+		}
+	}
+	if err := errors.Join(context.Cause(ctx), os.RemoveAll(dir)); err != nil {
+		return Tried{}, err
+	}
+	o := s.attempt(ctx, &s.alone, plan, name).outcome
+	s.mu.Lock()
+	if missed > 0 {
+		s.missed += missed
+		s.missedAgain += s.schedule.missedIn(&attempt{outcome: o})
+	}
+	s.mu.Unlock()
+	if o.err != nil {
+		return Tried{}, fmt.Errorf("schedule %s (%s): %w", name, plan, o.err)
+	}
+	return s.tried(o.Record, why), nil
+}
+
+// keepCrowded moves the evidence of a run to where a search does not remove it.
+func (s *Session) keepCrowded(dir string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name := fmt.Sprintf("crowded-%d", len(s.crowded)+1)
+	s.crowded = append(s.crowded, name)
+	return os.Rename(dir, filepath.Join(s.schedule.Dir, name))
+}
+
+func (s *Session) attempt(ctx context.Context, pool *runners, plan Schedule, name string) *attempt {
+	a := new(attempt)
+	s.mu.Lock()
+	a.runner, a.outcome.err = pool.take()
+	s.running[name] = a
+	s.mu.Unlock()
+	if a.outcome.err == nil {
+		a.outcome = a.runner.do(ctx, task{Fault: name, Learned: s.schedule.learned, Snapshots: s.schedule.copies, Schedule: &plan}, func(string) {})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, local := a.runner.(*localRunner) // a job ends with ctx
+	delete(s.running, name)
+	pool.giveBack(a.runner, local || a.outcome.err == nil && ctx.Err() == nil)
+	return a
+}
+
+func (s *Session) tried(r Record, alone string) Tried {
+	m := facts.ModelOf(s.schedule.learned)
+	t := Tried{Result: judge.Judge(s.schedule.learned, r), Broken: judge.Broken(m, (*facts.Record)(&r)), record: r}
+	if t.Result.Alone = alone; r.Breaks != nil {
+		t.Chains = r.Breaks.Chains
+	}
+	return t
+}
+
+// Keep moves the evidence of a run into a folder of this name, where [Check] finds it. command repeats the run.
+func (s *Session) Keep(t *Tried, name, command string) error {
+	dir, r := filepath.Join(s.schedule.Dir, name), &t.record
+	if r.Fault != name {
+		if err := errors.Join(os.RemoveAll(dir), os.Rename(filepath.Join(s.schedule.Dir, r.Fault), dir)); err != nil {
+			return err
+		}
+	}
+	r.Fault, r.Command = name, command
+	return record.Save(filepath.Join(dir, record.RecordFile), r)
+}
+
+// Conclude is the report of a session that shows these runs.
+func (s *Session) Conclude(kept ...Tried) reports.Application {
+	var records []Record
+	for _, t := range kept {
+		records = append(records, t.record)
+	}
+	result := judge.Conclude(s.schedule.learned, records)
+	result.Jobs = s.Parallel
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	result.Summary = strings.TrimSpace(result.Summary + " " + judge.MissedAtFirst(s.missed, s.missedAgain, s.crowded))
+	return result
+}
+
+// doubted says why a run beside others must be repeated alone, "" if it need not.
+func (s *schedule) doubted(a *attempt) string {
+	if a.outcome.err != nil {
+		return "it could not be run in parallel with the others: " + strings.SplitN(a.outcome.err.Error(), "\n", 2)[0]
+	}
+	if r := a.outcome.Record; r.Schedule != nil && r.Witness == "" {
+		return "" // a drawn fault often has no moment
+	}
+	return doubt(judge.Judge(s.learned, a.outcome.Record), a.ticks, s.File.Within)
+}

@@ -1,0 +1,172 @@
+package apptest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"mailproof/apptest/application"
+	"mailproof/apptest/facts"
+	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
+	"mailproof/apptest/traits"
+	"mailproof/harness/faults"
+)
+
+// Why steps cannot be broken.
+const (
+	noServers  = "no container was recognised as a database or a queue; SQLite and files have no connection"
+	noServices = "the file names no services; SQLite and files have no connection"
+)
+
+// unbreakable says why a fault needs no run, "" if it needs one.
+func (c Config) unbreakable(f Fault, l Learned) string {
+	switch {
+	case f.traits().Needs == traits.SharedEmail && len(oneOfSeveral(l)) == 0:
+		return noSharedEmail
+	case f.traits().Needs == traits.FakeClock && (!l.Clock || !(*facts.Record)(&l.Runs[len(l.Runs)-1]).ClockMayFollow()):
+		return `the application's clock cannot be moved: that needs libfaketime ("mailproof setup" offers it), and does not work for Go, static programs or containers`
+	case !facts.Watched(f.Name):
+		return ruledOut(f, c.File, l)
+	case c.File.Compose != "" && len(l.Servers) == 0:
+		return noServers
+	case c.File.Compose == "" && len(c.File.Services) == 0:
+		return noServices
+	case c.File.Order == "" && slices.Contains(facts.StepFaults, f.Name) && !slices.ContainsFunc(slices.Collect(maps.Values(c.File.Processes)), faults.IsWorker):
+		return judge.NoOrder
+	}
+	return ""
+}
+
+// withoutRun saves the record of a fault that cannot be injected.
+func (c Config) withoutRun(f Fault, why string) (Record, error) {
+	r := Record{Format: record.Format, Fault: f.Name, Text: f.Text, Command: c.Again(f.Name), Skipped: why, Inapplicable: true}
+	if err := os.MkdirAll(filepath.Join(c.Dir, f.Name), 0o777); err != nil {
+		return Record{}, err
+	}
+	return r, record.Save(filepath.Join(c.Dir, f.Name, record.RecordFile), r)
+}
+
+func (t *tester) starter(f *Fault) func(context.Context, application.File, string, string, uint64, int) (*application.System, error) {
+	if f.watched() || t.looksForCommits(f) || t.holdsWrites(f) || t.newJobLog(f) != nil {
+		return t.machine.StartWatched
+	}
+	return t.machine.Start
+}
+
+// looksForCommits reports whether only the proxies can show that an order exists which another fault has
+// made fail: there is no expect to ask.
+func (t *tester) looksForCommits(f *Fault) bool {
+	return f.kind.Make != nil && !f.watched() && !f.floods() && t.File.Order != "" && t.model.FailedOrderMayExist() && t.File.Compose == "" && len(t.File.Services) > 0
+}
+
+// noteCommit marks the orders in progress whose address a service has stored.
+func (t *trial) noteCommit(data []byte) {
+	t.update(func(r *facts.Record) {
+		for _, o := range r.Orders {
+			if o.To == 0 && bytes.Contains(data, []byte(o.Email)) && !slices.Contains(r.Committed, o.Email) {
+				r.Committed = append(r.Committed, o.Email)
+			}
+		}
+	})
+}
+
+// desk places the orders of a run in which the fault decides when.
+type desk struct {
+	placed  int
+	purpose string // of the next orders, to begin their progress
+	open    sync.WaitGroup
+	stop    []context.CancelCauseFunc
+}
+
+var errOrderKilled = errors.New("killed by mailproof")
+
+// lendOrders lets a fault place orders, and note what it has broken.
+func (t *trial) lendOrders(a *faults.Application) {
+	a.OnlyStep, a.Workload = t.tester.Step, t.tester.workload
+	a.Quick = t.tester.quickTime != nil
+	a.Broken = func(b record.Breaks) { t.update(func(r *facts.Record) { r.Breaks = &b }) }
+	a.Ordered = func() (ended bool) { t.update(func(r *facts.Record) { ended = r.Ordered > 0 }); return ended }
+	if !facts.Watched(t.record.Fault) && t.record.Schedule == nil || t.tester.File.Order == "" {
+		return
+	}
+	t.openDesk(a, 0)
+}
+
+// openDesk lets a fault place the orders that follow so many.
+func (t *trial) openDesk(a *faults.Application, placed int) {
+	m := t.tester.model
+	t.desk = &desk{placed: placed}
+	// A customer who gets no email without a fault shows nothing.
+	next := func() int {
+		n := t.desk.placed + 1
+		for n <= t.tester.File.Orders && !m.IsCustomer(t.tester.File.Address(n)) {
+			n++
+		}
+		return n
+	}
+	a.Breaking = func(step string, n, of int) { t.desk.purpose = fmt.Sprintf("breaks %d of %d (%s), ", n, of, step) }
+	a.MaxOrders = t.tester.supply.max
+	a.NextCustomer = func() string {
+		if n := next(); !t.outOfOrders(n) {
+			return t.tester.File.Address(n)
+		}
+		return ""
+	}
+	a.Order = func(ctx context.Context) faults.Placed {
+		for n := next(); t.desk.placed+1 < n; {
+			done := t.beginOrder(ctx).Done
+			limited, cancel := context.WithTimeout(ctx, t.turn())
+			select {
+			case <-done:
+			case <-limited.Done():
+			}
+			cancel()
+		}
+		return t.beginOrder(ctx)
+	}
+	a.Served = func(customer string) bool {
+		got := slices.DeleteFunc(t.Ledger(), func(a row) bool { return !a.Stored || facts.RecipientOf(a) != customer })
+		return m.Delay > 0 || len(got) >= m.Due(customer)
+	}
+}
+
+func (t *trial) beginOrder(ctx context.Context) faults.Placed {
+	t.desk.placed++
+	n, done := t.desk.placed, make(chan struct{})
+	ctx, stop := context.WithCancelCause(ctx)
+	t.desk.stop = append(t.desk.stop, stop)
+	t.tester.Progress(fmt.Sprintf("%sorder %d", t.desk.purpose, n))
+	t.desk.open.Go(func() {
+		defer close(done)
+		o := t.placeOrder(ctx, n)
+		if o.Failed == "" || context.Cause(ctx) != errOrderKilled {
+			return
+		}
+		t.update(func(r *facts.Record) {
+			killed := &r.Orders[slices.IndexFunc(r.Orders, func(other record.Order) bool { return other.Email == o.Email })]
+			killed.Failed, killed.Hung = errOrderKilled.Error(), false
+		})
+	})
+	return faults.Placed{Email: t.tester.File.Address(n), Done: done, Kill: func() { stop(errOrderKilled); <-done }}
+}
+
+// takeOver follows the end of the fault, and returns how many orders that has placed. wait returns when they
+// have ended; the end of ctx ends them.
+func (d *desk) takeOver(ctx context.Context) (placed int, wait func()) {
+	if d == nil {
+		return 0, func() {}
+	}
+	forget := context.AfterFunc(ctx, func() {
+		for _, stop := range d.stop {
+			stop(errCutOff)
+		}
+	})
+	return d.placed, func() { d.open.Wait(); forget() }
+}

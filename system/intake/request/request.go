@@ -1,0 +1,183 @@
+// Package request takes the notifications that any service asks for, over HTTP or from Kafka.
+//
+// It guarantees that an accepted request is committed, with its attachments, and was rendered once
+// without an error. A refused one leaves nothing, so its key stays free. A repeat is recognised also
+// when the request would be refused today.
+//
+// It needs no broker, and must not publish or send: [delivery.Store.Scheduled] returns the new rows.
+package request
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"mailproof/system/contract"
+	"mailproof/system/delivery"
+	"mailproof/system/delivery/alerts"
+	"mailproof/system/internal/intake"
+	"mailproof/system/mail"
+	"mailproof/system/outcome/resendhook"
+	"mailproof/system/platform/logging"
+	"mailproof/system/platform/metrics"
+)
+
+// fpAfterHold is a crash point after a commit. Package intake has the others.
+const fpAfterHold = "request.after-hold"
+
+// Alerts raises alerts.
+type Alerts interface {
+	Raise(ctx context.Context, a ...alerts.Alert) error
+}
+
+// Config of a service.
+type Config struct {
+	Store     *delivery.Store
+	Templates *mail.Templates
+	// Reports of the provider are part of a request's state. Zero: it has none.
+	Reports resendhook.Reports
+	// NoSMS is the reason why an SMS is refused; empty if SMS are sent.
+	NoSMS string
+	// Wake is called when a row of this type is due. It must not block.
+	Wake    func(contract.MailType)
+	Alerts  Alerts
+	Metrics *metrics.Set
+	Log     *slog.Logger
+	// Timeout limits the database calls of one request.
+	Timeout time.Duration
+	// Holds is the database of Store. If it is nil, a cancellation that fails over HTTP stops nothing.
+	Holds delivery.DB
+}
+
+// Service is safe for concurrent use.
+type Service struct {
+	cfg    Config
+	intake intake.Intake
+	// Places for callers over HTTP: see http.go.
+	usual, urgent, large places
+	holding, cancelling  places
+	uploads              uploads
+}
+
+// New returns a service.
+func New(cfg Config) *Service {
+	cfg.Metrics.StartRequests(intake.Accepted, intake.Repeated, intake.Cancelled, intake.Invalid, intake.Conflict)
+	return &Service{
+		intake: intake.Intake{Store: cfg.Store, Wake: cfg.Wake, Alerts: cfg.Alerts, Metrics: cfg.Metrics, Log: cfg.Log, Timeout: cfg.Timeout},
+		cfg:    cfg, usual: make(places, atOnce), urgent: make(places, atOnce), large: make(places, atOnce),
+		holding: make(places, atOnce/2), cancelling: make(places, atOnce),
+		uploads: uploads{places: make(places, maxUploads)},
+	}
+}
+
+// Refusal is the error for a request that would be refused again.
+type Refusal struct {
+	Reason   string
+	Conflict bool // its key was used for another request
+}
+
+func (r *Refusal) Error() string { return r.Reason }
+
+// Refused tells the bridge to park the event.
+func (*Refusal) Refused() {}
+
+// Apply carries out an event, which may be repeated. A request that is read after its expires_at, or
+// more than staleAfter after it was due, leaves an EXPIRED row and an alert. A zero OccurredAt has no age.
+func (s *Service) Apply(ctx context.Context, e contract.RequestEvent, staleAfter time.Duration) error {
+	refusals, err := s.ApplyEach(ctx, []contract.RequestEvent{e}, staleAfter)
+	if err != nil {
+		return err
+	}
+	return refusals[0]
+}
+
+// ApplyEach is [Service.Apply] for each event in turn, in a fixed number of statements. Only different events for
+// one key, and locks that last, add more. It returns nil or a [Refusal] for each event.
+func (s *Service) ApplyEach(ctx context.Context, events []contract.RequestEvent, staleAfter time.Duration) ([]error, error) {
+	reading, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	now, err := s.cfg.Store.Now(reading)
+	if err != nil {
+		return nil, err
+	}
+	batch := make([]intake.Event, len(events))
+	for i, e := range events {
+		batch[i].Request = e.Notification
+		if e.EventType == contract.NotificationCancelled { // the bridge has written its hold
+			batch[i].Cancel = true
+			continue
+		}
+		batch[i].Late = expired(e.Notification, now) || stale(e, now, staleAfter)
+		batch[i].Scheduled = scheduled(e)
+		batch[i].Unfit = s.check(e.Notification)
+	}
+	results, err := s.intake.Apply(ctx, batch, now)
+	if err != nil {
+		return nil, err
+	}
+	refusals := make([]error, len(events))
+	for i, result := range results {
+		refusals[i] = refusalOf(batch[i], result)
+	}
+	return refusals, nil
+}
+
+// scheduled reports whether the request was made before its send_after. If its time is not known, it may have been.
+func scheduled(e contract.RequestEvent) bool {
+	due := e.Notification.SendAfter
+	return due != nil && due.After(e.OccurredAt)
+}
+
+func stale(e contract.RequestEvent, now time.Time, staleAfter time.Duration) bool {
+	if e.OccurredAt.IsZero() || now.Sub(e.OccurredAt) <= staleAfter {
+		return false
+	}
+	due := e.Notification.SendAfter
+	return due == nil || now.Sub(*due) > staleAfter
+}
+
+func refusalOf(e intake.Event, result intake.Result) error {
+	switch result.Outcome {
+	case intake.Invalid:
+		return &Refusal{Reason: logging.Plain(e.Unfit.Error(), 1000)}
+	case intake.Conflict:
+		return &Refusal{Reason: fmt.Sprintf("key %q was used for another request: repeat that one exactly, or use a new key", e.Request.Key), Conflict: true}
+	default:
+		return nil
+	}
+}
+
+// ask is Apply for a caller that waits, and can be told that its request has expired.
+func (s *Service) ask(ctx context.Context, r contract.Request) (delivery.Requested, error) {
+	now, err := s.cfg.Store.Now(ctx)
+	if err != nil {
+		return delivery.Requested{}, err
+	}
+	unfit := s.check(r)
+	if unfit == nil && expired(r, now) {
+		unfit = fmt.Errorf("expires_at is in the past: it is %s now", now.UTC().Format(time.RFC3339))
+	}
+	event := intake.Event{Request: r, Unfit: unfit}
+	results, err := s.intake.Apply(ctx, []intake.Event{event}, now)
+	if err != nil {
+		return delivery.Requested{}, err
+	}
+	return results[0].State, refusalOf(event, results[0])
+}
+
+func expired(r contract.Request, now time.Time) bool {
+	return r.ExpiresAt != nil && !r.ExpiresAt.After(now)
+}
+
+// check returns why this process could not send a valid request.
+func (s *Service) check(r contract.Request) error {
+	if r.Channel == contract.SMS && s.cfg.NoSMS != "" {
+		return errors.New(s.cfg.NoSMS)
+	}
+	return s.cfg.Templates.CheckRequest(mail.Rendering{
+		Template: r.Template, DedupeKey: contract.RequestKey(r.Key), To: r.To, Fields: r.Data, Locale: r.Locale,
+		Channel: r.Type().Channel(), Attachments: r.Attachments, Name: r.Name, ReplyTo: r.ReplyTo,
+	})
+}
