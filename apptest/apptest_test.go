@@ -203,7 +203,7 @@ func TestLongNightlyRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) 
 	if _, ok := setup.Faketime(); !ok || err != nil {
 		t.Skip("needs python3 and libfaketime")
 	}
-	file, err := application.Load("../../apptest/cases/testdata/cases/backoff-5min")
+	file, err := application.Load("cases/testdata/cases/backoff-5min")
 	require.NoError(t, err)
 	file.Quiet = time.Second
 	result, err := Run(t.Context(), config(t, file, "rejected-once"))
@@ -303,7 +303,7 @@ func requireChecked(t *testing.T, dir string, result reports.Application) {
 
 func TestUpdatingTheBaselineAcceptsAFindingAtARealDatabase(t *testing.T) {
 	t.Parallel()
-	file, err := application.Load("../../apptest/cases/testdata/cases/send-before-commit")
+	file, err := application.Load("cases/testdata/cases/send-before-commit")
 	require.NoError(t, err)
 	file.Orders, file.Quiet, file.RealTime = 4, time.Second, true
 	c := config(t, file, "step-fails")

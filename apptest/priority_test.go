@@ -30,7 +30,7 @@ type samples struct {
 // faultAndSeed ends the name of a record whose case runs with several seeds.
 var faultAndSeed = regexp.MustCompile(`\.[a-z-]+\.\d$`)
 
-const sampleFolder = "../../apptest/cases/testdata/cases"
+const sampleFolder = "cases/testdata/cases"
 
 // sampleName is the folder of a record's application, and after a dot its file, if it has several.
 func sampleName(path string) string {

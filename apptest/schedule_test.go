@@ -12,7 +12,7 @@ import (
 
 func TestTheMenuHasOnlyWhatTheFileAllows(t *testing.T) {
 	learned := fixture.ReadCase(t, "judge/testdata/records/dual-write.json.gz").Learned
-	file, err := application.Load("../../apptest/cases/testdata/cases/dual-write")
+	file, err := application.Load("cases/testdata/cases/dual-write")
 	require.NoError(t, err)
 	one := func(name, target string) Schedule {
 		return Schedule{Chains: []faults.Chain{{Faults: []faults.Link{{Name: name, Target: target}}}}}

@@ -21,12 +21,12 @@ func tree(t *testing.T, changes files) string {
 	all := files{
 		"go.mod": "module shop\n\ngo 1.26\n", upgradePage: "# Upgrading\n",
 		"system/orders/orders.go": ordersGo, "system/orders/migrations/00001_orders.sql": ordersSQL,
-		"fakes/internal/core/core.go":       "package core\ntype SMS struct{ To, Body string }\nfunc Helper() {}\n",
-		"fakes/providers/sms.go":            "package providers\nimport \"shop/fakes/internal/core\"\ntype SMS = core.SMS\n",
-		"fakes/base/server.go":              "package base\ntype Server struct{}\nfunc (*Server) Heal() {}\n",
-		"fakes/smtp/server.go":              "package smtp\nimport \"shop/fakes/base\"\ntype Server struct{ *base.Server }\n",
-		"fakes/ledger/totals.go":            "package ledger\ntype Totals struct{ Sent, Doubled int }\n",
-		"fakes/internal/control/control.go": "package control\nfunc Texts() {}\n",
+		"fakes/internal/core/core.go": "package core\ntype SMS struct{ To, Body string }\nfunc Helper() {}\n",
+		"fakes/providers/sms.go":      "package providers\nimport \"shop/fakes/internal/core\"\ntype SMS = core.SMS\n",
+		"fakes/base/server.go":        "package base\ntype Server struct{}\nfunc (*Server) Heal() {}\n",
+		"fakes/smtp/server.go":        "package smtp\nimport \"shop/fakes/base\"\ntype Server struct{ *base.Server }\n",
+		"fakes/ledger/totals.go":      "package ledger\ntype Totals struct{ Sent, Doubled int }\n",
+		"fakes/control/control.go":    "package control\nfunc Texts() {}\n",
 	}
 	for _, pkg := range promised {
 		all["fakes/"+pkg+"/doc.go"] = "package " + pkg + "\n"
@@ -65,7 +65,7 @@ func TestChangesSinceTheRelease(t *testing.T) {
 		"another version table": {"migrations", files{"system/orders/orders.go": strings.Replace(ordersGo, "goose_", "v_", 1)}, []string{"goose_orders"}},
 
 		"a new name":              {"fakes", files{"fakes/smtp/more.go": "package smtp\nfunc More() {}\n"}, nil},
-		"a package that is free":  {"fakes", files{"fakes/internal/control/control.go": "package control\n"}, nil},
+		"a package that is free":  {"fakes", files{"fakes/control/control.go": "package control\n"}, nil},
 		"a removed field":         {"fakes", files{"fakes/ledger/totals.go": withoutField}, []string{"`ledger.Totals.Doubled`"}},
 		"an announced break":      {"fakes", files{"fakes/ledger/totals.go": withoutField, upgradePage: "| `ledger.Totals.Doubled` |"}, nil},
 		"another announced break": {"fakes", files{"fakes/ledger/totals.go": withoutField, upgradePage: "`ledger.Totals`"}, []string{"Doubled"}},

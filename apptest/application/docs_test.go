@@ -42,5 +42,5 @@ func TestDocsListEveryVariable(t *testing.T) {
 			row(name, "`compose`", name)
 		}
 	}
-	docgen.Block(t, "../../../docs/reference/mailproof-yaml.md", "variables", table)
+	docgen.Block(t, "../../docs/reference/mailproof-yaml.md", "variables", table)
 }

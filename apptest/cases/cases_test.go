@@ -32,7 +32,7 @@ var (
 	update = flag.Bool("update", false, "save the records of the cases that were run")
 )
 
-const savedRecords = "../../apptest/judge/testdata/records"
+const savedRecords = "../judge/testdata/records"
 
 // excused matches the counts that are no failure after a step or a service was broken.
 const excused = `( (unavoidable|failed)=\d+)*`

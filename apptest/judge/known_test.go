@@ -79,7 +79,7 @@ func TestAnEntryGoesOnlyIfItsFaultsRan(t *testing.T) {
 }
 
 func TestEachIDIsInTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/test/findings.md")
+	manual, err := os.ReadFile("../../docs/test/findings.md")
 	require.NoError(t, err)
 	for _, id := range IDs() {
 		require.Contains(t, string(manual), "`"+id+"`")

@@ -18,7 +18,7 @@ import (
 	"mailproof/internal/docgen"
 )
 
-const repository = "../../../"
+const repository = "../../"
 
 func printed(t *testing.T) string {
 	t.Helper()

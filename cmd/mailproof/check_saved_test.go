@@ -74,7 +74,7 @@ func TestCheckNamesOnlyAReportThatItWrote(t *testing.T) {
 // runOfTest saves the records of a case as "mailproof test" does.
 func runOfTest(t *testing.T, name string) (string, reports.Application) {
 	t.Helper()
-	packed, err := os.ReadFile(filepath.Join("..", "..", "internal", "apptest", "judge", "testdata", "records", name+".json.gz"))
+	packed, err := os.ReadFile(filepath.Join("..", "..", "apptest", "judge", "testdata", "records", name+".json.gz"))
 	require.NoError(t, err)
 	text, err := gzip.NewReader(strings.NewReader(string(packed)))
 	require.NoError(t, err)

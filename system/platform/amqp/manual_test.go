@@ -40,7 +40,7 @@ func (b *bindings) QueueBind(queue, key, exchange string, _ bool, _ amqp091.Tabl
 
 func TestHowItWorksShowsWhatTheCodeDeclares(t *testing.T) {
 	t.Parallel()
-	file, err := os.ReadFile("../../docs/how-it-works.md")
+	file, err := os.ReadFile("../../../docs/how-it-works.md")
 	require.NoError(t, err)
 	page := string(file)
 	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(page, -1)

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	repository   = "../.."
+	repository   = "../../.."
 	settingsPage = repository + "/docs/reference/settings.md"
 )
 
@@ -179,7 +179,7 @@ func TestDocsNameEveryVariableOfMailproof(t *testing.T) {
 		return found
 	}
 	var inCode []string
-	for _, dir := range []string{"benchmarks", "cmd", "fakes", "harness", "internal", "loadgen", "reports", "scenarios"} {
+	for _, dir := range []string{"apptest", "benchmarks", "cmd", "fakes", "harness", "internal", "loadgen", "reports", "scenarios"} {
 		require.NoError(t, filepath.WalkDir(filepath.Join(repository, dir), func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || filepath.Ext(name) != ".go" || isTest(name) {
 				return err

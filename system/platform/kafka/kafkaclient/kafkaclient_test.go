@@ -42,7 +42,7 @@ func TestAHangingSeedIsPassedOverWithTLSAndALogin(t *testing.T) {
 
 func TestTheServicesMakeNoClientOfTheirOwn(t *testing.T) {
 	t.Parallel()
-	system := os.DirFS("../..")
+	system := os.DirFS("../../..")
 	var makers []string
 	require.NoError(t, fs.WalkDir(system, ".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
@@ -54,5 +54,5 @@ func TestTheServicesMakeNoClientOfTheirOwn(t *testing.T) {
 		}
 		return err
 	}))
-	require.Equal(t, []string{"internal/kafkaclient/kafkaclient.go"}, makers)
+	require.Equal(t, []string{"platform/kafka/kafkaclient/kafkaclient.go"}, makers)
 }
