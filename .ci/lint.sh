@@ -32,23 +32,28 @@ forbidden() {
   git grep -nIE '(password|passwd|secret)[[:space:]]*[:=]+[[:space:]]*"[^"$<{%]{6,}"' -- '*.go' '*.yml' '*.yaml' '*.json' ':!*_test.go'
   return 0
 }
+# The folders, from the bottom up. Each may import only those before it.
+top_order="internal fakes loadgen harness reports apptest scenarios benchmarks packaging system cmd"
+system_order="contract platform outbox mail delivery booking sending outcome intake ops wiring notify monolith cmd testkit sim"
+# Reads lines of an importer and an import, and prints those that break the order of the folders below a prefix.
+upward_imports() { # prefix, order
+  awk -v prefix="$1" -v order="$2" '
+    function folder(path) { path = substr(path, length(prefix) + 1); sub(/\/.*/, "", path); return path }
+    BEGIN { for (i = split(order, names); i > 0; i--) rank[names[i]] = i }
+    index($1, prefix) != 1 { next }
+    !(folder($1) in rank) { print prefix folder($1) " has no place in the order of .ci/lint.sh"; next }
+    index($2, prefix) == 1 && rank[folder($2)] > rank[folder($1)] { print $1 " must not import " $2 ", which stands above it" }' | sort -u
+}
 # What each folder may import; prints each breach.
 imports() {
-  "$GO" list -f '{{$p := .ImportPath}}{{range .Imports}}{{$p}} {{.}}{{"\n"}}{{end}}' ./... | grep ' mailproof/' | awk '
-    $2 == "mailproof/internal/testwait" { if ($1 != "mailproof/harness/infra/infratest") print $1 " must not import " $2 ", except in its tests"; next }
-    $1 == "mailproof/internal/testwait" { print $1 " must not import " $2 ": the tests of every folder import it" }
-    $1 ~ /^mailproof\/(system\/duration|internal\/(spelling|jsonc))$/ { print $1 " must not import " $2 ": other folders import it" }
-    # Plumbing makes no decision, so the harness, the fakes and the system may share it.
-    $1 ~ /^mailproof\/internal\/(textfile|percentile|sleep|plural)$/ { print $1 " must not import " $2 ": every folder imports it" }
-    $2 ~ /^mailproof\/internal\/(textfile|percentile|sleep|plural)$/ { next }
-    $2 == "mailproof/internal/jsonc" && $1 !~ /^mailproof\/system/ { next }
-    $2 == "mailproof/internal/duration" || $2 == "mailproof/internal/spelling" && $1 !~ /^mailproof\/(system|fakes)/ { next }
-    $1 ~ /^mailproof\/system/  && $2 !~ /^mailproof\/system/ { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/fakes/   && $2 !~ /^mailproof\/fakes/  { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/harness/ && $2 !~ /^mailproof\/(harness|fakes|internal\/(snapshot|joblog|sendmail|overdue)$)/ { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/internal\/(snapshot|sendmail|overdue)$/ { print $1 " must not import " $2 ": the harness imports it" }
-    $1 ~ /apptest\/(judge|facts|record|baseline|content|traits)$/ && $2 !~ /^mailproof\/(internal\/apptest\/(facts|record|content|traits)|internal\/joblog|reports|fakes\/(ledger|decode)|harness\/(verify|faults|targets\/application))$/ { print $1 " must not import " $2 }
-    $1 ~ /^mailproof\/(internal\/apptest|scenarios|benchmarks|reports|loadgen)/ && $2 ~ /^mailproof\/(system|cmd)/ { print $1 " must not import " $2 }'
+  local edges
+  edges=$("$GO" list -f '{{$p := .ImportPath}}{{range .Imports}}{{$p}} {{.}}{{"\n"}}{{end}}' ./...) || return 1
+  upward_imports mailproof/ "$top_order" <<<"$edges"
+  upward_imports mailproof/system/ "$system_order" <<<"$edges"
+  grep ' mailproof/' <<<"$edges" | awk '
+    $1 ~ /^mailproof\/system/ && $2 !~ /^mailproof\/(system|internal)\// { print $1 " must not import " $2 ": the system does not know its harness" }
+    $2 == "mailproof/internal/testwait" && $1 !~ /test$/ { print $1 " must not import " $2 ", except in its tests" }
+    $1 ~ /apptest\/(judge|facts|record|baseline|content|traits)$/ && $2 !~ /^mailproof\/(internal\/|reports$|fakes\/(ledger|decode)$|harness\/(verify|summary|faults|wire\/joblog)$|apptest\/(facts|record|content|traits|faults|application)$)/ { print $1 " must not import " $2 }'
   # The simulations run the system's code, but expect nothing of it: from package contract they call only wire formats.
   # Their stand-in for bookingd is under test, so it may choose a key as bookingd does.
   git grep -noE '\bcontract\.[A-Z][A-Za-z]*\(' -- 'system/sim/*.go' ':!system/sim/bookingd_test.go' |
@@ -57,7 +62,7 @@ imports() {
   local judge=apptest/judge facts=apptest/facts no_tests=':!*_test.go' dense
   git grep -nE '^\s"(os|net|context)(/.*)?"$|\bNow\(|time\.Since\(' -- "$judge/*.go" "$facts/*.go" "$no_tests" | sed 's/$/: the judge must not look at the machine/'
   # The checks read facts. Only those of the content take text apart: that of the emails.
-  git grep -nE '"mailproof/harness/(faults|targets/application)"|\.Events\b' -- "$judge/*.go" "$no_tests" | sed 's/$/: get this from package facts/'
+  git grep -nE '"mailproof/(harness/faults|apptest/(faults|application))"|\.Events\b' -- "$judge/*.go" "$no_tests" | sed 's/$/: get this from package facts/'
   git grep -nE 'strings\.(Cut|Split|Fields|Index|Contains|Has)|regexp\.' -- "$judge/*.go" "$no_tests" ":!$judge/content*" | sed 's/$/: parse text in package facts/'
   dense=$(git grep -nE '((&&|\|\|).*){3}' -- "$judge/*.go" "$facts/*.go" "$no_tests")
   if (($(wc -l <<<"$dense") >= 15)); then sed 's/$/: name the parts of this condition/' <<<"$dense"; fi
