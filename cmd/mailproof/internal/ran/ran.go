@@ -26,17 +26,17 @@ const Name = "mailproofCounters"
 
 const (
 	module      = "mailproof/"
-	countersDir = "system/internal/counters" // exists in the overlay only
+	countersDir = "system/platform/counters" // exists in the overlay only
 )
 
 //go:embed counters/counters.go
 var countersSource []byte
 
-// emailPath are the packages that an email passes through.
+// emailPath are the folders that an email passes through, with all packages below them.
 var emailPath = []string{
-	"system/booking", "system/outbox", "system/platform/kafka", "system/intake/bridge", "system/platform/amqp", "system/sending/worker",
-	"system/mail", "system/delivery", "system/outcome/reconciler", "system/outcome/resendhook", "system/sending/dlq",
-	"system/intake/campaign", "system/monolith",
+	"system/booking", "system/outbox", "system/intake", "system/delivery", "system/sending", "system/mail", "system/outcome",
+	"system/notify/lanes", "system/monolith",
+	"system/platform/kafka", "system/platform/amqp", "system/platform/handover", "system/platform/keybatch", "system/platform/lockwait",
 }
 
 // File is a source file of the services.
@@ -46,14 +46,13 @@ type File struct {
 	Pipeline, Monolith bool
 }
 
-// Package is the folder of the file. An internal package counts as the one that it belongs to.
-func (f File) Package() string {
-	dir, _, _ := strings.Cut(path.Dir(f.Path), "/internal/")
-	return dir
-}
+// Package is the folder of the file.
+func (f File) Package() string { return path.Dir(f.Path) }
 
 // OnPath reports a file on an email's path.
-func (f File) OnPath() bool { return slices.Contains(emailPath, f.Package()) }
+func (f File) OnPath() bool { return slices.ContainsFunc(emailPath, f.isBelow) }
+
+func (f File) isBelow(folder string) bool { return strings.HasPrefix(f.Path, folder+"/") }
 
 // Source is the files of system/ that services are built from.
 type Source struct {

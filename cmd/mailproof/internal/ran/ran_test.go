@@ -3,6 +3,7 @@ package ran
 import (
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -68,14 +69,28 @@ func TestAKilledProcessKeepsItsCountersAndProcessesAddUp(t *testing.T) {
 	require.Regexp(t, `mailproof/system/mail/b.go:(3.15,5.2|4.2,5.1) 1 0\n`, string(profile))
 }
 
-// A package that has moved would drop out of the share without a word.
-func TestEachPackageOfAnEmailsPathIsInAService(t *testing.T) {
+// A folder that has moved would drop out of the share without a word.
+func TestEachFolderOfAnEmailsPathIsInAService(t *testing.T) {
 	t.Parallel()
 	source, err := List(t.Context(), true, true)
 	require.NoError(t, err)
 	for _, name := range emailPath {
-		at := slices.IndexFunc(source.Files, func(f File) bool { return f.Package() == name })
+		at := slices.IndexFunc(source.Files, func(f File) bool { return f.isBelow(name) })
 		require.GreaterOrEqual(t, at, 0, name)
 		require.Equal(t, name != "system/monolith", source.Files[at].Pipeline, name)
 	}
+}
+
+func TestAnEmailsPathHasThePackagesThatChooseHoldAndSettleIt(t *testing.T) {
+	t.Parallel()
+	source, err := List(t.Context(), true, true)
+	require.NoError(t, err)
+	onPath := map[string]bool{}
+	for _, f := range source.Files {
+		onPath[path.Base(f.Package())] = f.OnPath()
+	}
+	require.Subset(t, onPath, map[string]bool{
+		"scheduler": true, "budget": true, "holds": true, "overtake": true, "backlog": true, "postfixlog": true, "lanes": true, "polling": true,
+		"support": false, "metrics": false, "logging": false, "config": false,
+	})
 }
