@@ -186,7 +186,7 @@ type service struct {
 	sending            atomic.Bool // the lanes have been started
 	started            atomic.Bool // see startHealth
 	smsOrigins         []smsOrigin
-	memory             *memory.Limit
+	memory             *memory.MemoryLimit
 	templates          *mail.Templates
 	renderer           *mail.Renderer // nil in a command, which has no lanes
 	links              *unsubscribe.Links
@@ -444,7 +444,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.account = worker.NewAccount(s.budget)
 	s.accounts = s.shared().NewAccounts(cfg.MarketingLogin())
 	s.smsOrigins = s.newSMSOrigins()
-	s.memory = memory.New(cfg.AttachmentMemory, memory.Postgres{Pool: pool})
+	s.memory = memory.NewMemoryLimit(cfg.AttachmentMemory, memory.StoredSizes{Pool: pool})
 	s.sampler = newSampler(s)
 	s.wakes = newWakes(s.laneTypes())
 	requests := s.configureRequests()

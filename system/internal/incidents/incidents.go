@@ -17,10 +17,10 @@ type Filter interface {
 	RaiseFiltered(ctx context.Context, all []delivery.Incident) (fresh []delivery.Incident, err error)
 }
 
-// Raise stores alerts, and returns those that are new, also if it fails after them.
+// Insert stores alerts, and returns those that are new, also if it fails after them.
 //
 // It asks for the store's type and not for its method, because a table that embeds the store may override RaiseIncident.
-func Raise(ctx context.Context, table Table, all []delivery.Incident) (fresh []delivery.Incident, err error) {
+func Insert(ctx context.Context, table Table, all []delivery.Incident) (fresh []delivery.Incident, err error) {
 	switch table := table.(type) {
 	case *delivery.Store:
 		return table.RaiseIncidents(ctx, all)

@@ -37,8 +37,8 @@ const (
 	Conflict  = "conflict"
 )
 
-// Store is what the intake needs of [delivery.Store].
-type Store interface {
+// BatchStore is what the intake needs of [delivery.Store].
+type BatchStore interface {
 	RequestedEach(ctx context.Context, keys []string) (map[string]delivery.Requested, error)
 	RequestEach(ctx context.Context, all []delivery.NewRequest, now time.Time) ([]delivery.RequestResult, error)
 	CancelRequestedEach(ctx context.Context, keys []string) ([]delivery.Requested, error)
@@ -51,7 +51,7 @@ type Alerts interface {
 
 // Intake is safe for concurrent use.
 type Intake struct {
-	Store Store
+	Store BatchStore
 	// Wake is called when a row of this type is due. It must not block.
 	Wake    func(contract.MailType)
 	Alerts  Alerts

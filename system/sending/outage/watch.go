@@ -157,5 +157,5 @@ func (f filter) RaiseFiltered(ctx context.Context, all []delivery.Incident) ([]d
 			all = slices.DeleteFunc(slices.Clone(all), isAboutOutage)
 		}
 	}
-	return incidents.Raise(ctx, f.table, all)
+	return incidents.Insert(ctx, f.table, all)
 }

@@ -107,8 +107,8 @@ type result struct {
 	stays      bool // the email goes on waiting in the lane, and not in a retry queue
 	took       time.Duration
 	alert      alerts.Kind
-	segments   int         // of an SMS
-	awaits     memory.Need // the worker waits for this memory, and claims the email again
+	segments   int               // of an SMS
+	awaits     memory.MemoryNeed // the worker waits for this memory, and claims the email again
 }
 
 func resultOf(k kind, err error) result {

@@ -35,7 +35,7 @@ func TestLargeEmailWaitsForMemoryWithoutAClaim(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, limit, all := newWorld(t), memory.New(64, c.files), memory.Need{Files: 1 << 30}
+				w, limit, all := newWorld(t), memory.NewMemoryLimit(64, c.files), memory.MemoryNeed{Files: 1 << 30}
 				w.claims[0].Row.Type, w.settled = c.kind, settledAs(delivery.Failed, time.Second)
 				worker := w.worker()
 				worker.memory = limit

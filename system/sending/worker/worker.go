@@ -186,7 +186,7 @@ type Worker struct {
 	returnMu   sync.Mutex
 	lastReturn time.Time // of a postponed message
 
-	memory         *memory.Limit // nil: no limit
+	memory         *memory.MemoryLimit // nil: no limit
 	awaitingMemory atomic.Int32
 	caps           sms.Caps
 
@@ -245,7 +245,7 @@ type job struct {
 	assignments    chan scheduler.Assignment
 	permit         *budget.Permit // of the present assignment
 	watch          *watch         // of the present attempt
-	room           *memory.Reservation
+	room           *memory.MemoryReservation
 	primaryRefusal string
 }
 

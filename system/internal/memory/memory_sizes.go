@@ -11,27 +11,27 @@ import (
 	"mailproof/system/delivery"
 )
 
-// Store knows how large an email is without loading it.
-type Store interface {
+// Sizes knows how large an email is without loading it.
+type Sizes interface {
 	// Size returns the bytes of a row's attachments, and whether its rendered email is stored.
 	Size(ctx context.Context, row delivery.Row) (files int64, rendered bool, err error)
 }
 
-// Postgres reads the tables of package delivery.
-type Postgres struct{ Pool *pgxpool.Pool }
+// StoredSizes reads the tables of package delivery.
+type StoredSizes struct{ Pool *pgxpool.Pool }
 
-// sqlSize reads no content: octet_length needs only its header.
-const sqlSize = `-- attachments_size
+// sqlAttachmentsSize reads no content: octet_length needs only its header.
+const sqlAttachmentsSize = `-- attachments_size
 SELECT coalesce(sum(octet_length(content)), 0), EXISTS (SELECT FROM notification_mails WHERE notification_id = $2)
 FROM notification_attachments WHERE dedupe_key = split_part($1, ':resend:', 1)`
 
 // Size asks the database only for a row with attachments.
-func (p Postgres) Size(ctx context.Context, row delivery.Row) (files int64, rendered bool, err error) {
+func (p StoredSizes) Size(ctx context.Context, row delivery.Row) (files int64, rendered bool, err error) {
 	var payload contract.RequestPayload
 	if !contract.IsRequestKey(row.DedupeKey) || json.Unmarshal(row.Payload, &payload) != nil || payload.Attachments == 0 {
 		return 0, false, nil
 	}
-	if err := p.Pool.QueryRow(ctx, sqlSize, row.DedupeKey, row.ID).Scan(&files, &rendered); err != nil {
+	if err := p.Pool.QueryRow(ctx, sqlAttachmentsSize, row.DedupeKey, row.ID).Scan(&files, &rendered); err != nil {
 		return 0, false, fmt.Errorf("size of %s: %w", row.DedupeKey, err)
 	}
 	return files, rendered, nil
