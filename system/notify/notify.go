@@ -40,7 +40,6 @@ import (
 	"mailproof/system/intake/request"
 	"mailproof/system/internal/campaignwatch"
 	"mailproof/system/internal/expiry"
-	"mailproof/system/internal/memory"
 	"mailproof/system/internal/pgsettings"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
@@ -186,7 +185,7 @@ type service struct {
 	sending            atomic.Bool // the lanes have been started
 	started            atomic.Bool // see startHealth
 	smsOrigins         []smsOrigin
-	memory             *memory.MemoryLimit
+	memory             *worker.MemoryLimit
 	templates          *mail.Templates
 	renderer           *mail.Renderer // nil in a command, which has no lanes
 	links              *unsubscribe.Links
@@ -444,7 +443,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.account = worker.NewAccount(s.budget)
 	s.accounts = s.shared().NewAccounts(cfg.MarketingLogin())
 	s.smsOrigins = s.newSMSOrigins()
-	s.memory = memory.NewMemoryLimit(cfg.AttachmentMemory, memory.StoredSizes{Pool: pool})
+	s.memory = worker.NewMemoryLimit(cfg.AttachmentMemory, worker.StoredSizes{Pool: pool})
 	s.sampler = newSampler(s)
 	s.wakes = newWakes(s.laneTypes())
 	requests := s.configureRequests()

@@ -14,7 +14,7 @@ import (
 	"mailproof/system/delivery/holds"
 	"mailproof/system/delivery/rowmodel"
 	"mailproof/system/delivery/wakeup"
-	"mailproof/system/internal/intake"
+	"mailproof/system/intake/request"
 )
 
 // This file is the store as the bridge uses it. The key of a request is the id of its booking.
@@ -157,11 +157,11 @@ type requests struct{ *process }
 func (requests) Apply(context.Context, contract.RequestEvent, time.Duration) error { return errNotUsed }
 
 func (r requests) ApplyEach(ctx context.Context, events []contract.RequestEvent, _ time.Duration) ([]error, error) {
-	batch := make([]intake.Event, len(events))
+	batch := make([]request.Event, len(events))
 	for i, e := range events {
-		batch[i] = intake.Event{Request: e.Notification, Cancel: e.EventType == contract.NotificationCancelled}
+		batch[i] = request.Event{Request: e.Notification, Cancel: e.EventType == contract.NotificationCancelled}
 	}
-	in := intake.Intake{Store: store(r), Wake: func(contract.MailType) {}, Alerts: r, Metrics: count, Log: quiet, Timeout: statementTimeout}
+	in := request.Intake{Store: store(r), Wake: func(contract.MailType) {}, Alerts: r, Metrics: count, Log: quiet, Timeout: statementTimeout}
 	_, err := in.Apply(ctx, batch, time.Now())
 	return make([]error, len(events)), err
 }

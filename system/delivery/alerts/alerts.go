@@ -20,7 +20,6 @@ import (
 	"slices"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/incidents"
 	"mailproof/system/platform/logging"
 )
 
@@ -169,7 +168,7 @@ func (r *Raiser) store(ctx context.Context, table Table, alerts []Alert) (fresh 
 			EventID: a.EventID, Attempts: a.Attempts, ForPosting: r.hook != nil && !a.Quiet,
 		}
 	}
-	inserted, err := incidents.Insert(ctx, table, rows)
+	inserted, err := Insert(ctx, table, rows)
 	isNew := make(map[delivery.Incident]bool, len(inserted))
 	for _, row := range inserted {
 		isNew[row] = true

@@ -9,7 +9,6 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/intake"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/platform/httpserver/sendtoken"
 	"mailproof/system/platform/logging"
@@ -122,7 +121,7 @@ func (s *Service) servePost(w http.ResponseWriter, r *http.Request) {
 	defer done()
 	if err != nil {
 		if !errors.Is(err, errBusy) {
-			s.cfg.Metrics.Request(intake.Invalid)
+			s.cfg.Metrics.Request(Invalid)
 		}
 		s.fail(w, err)
 		return

@@ -17,7 +17,6 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/internal/intake"
 	"mailproof/system/mail"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/logging"
@@ -54,7 +53,7 @@ type Config struct {
 // Service is safe for concurrent use.
 type Service struct {
 	cfg    Config
-	intake intake.Intake
+	intake Intake
 	// Places for callers over HTTP: see http.go.
 	usual, urgent, large places
 	holding, cancelling  places
@@ -63,9 +62,9 @@ type Service struct {
 
 // New returns a service.
 func New(cfg Config) *Service {
-	cfg.Metrics.StartRequests(intake.Accepted, intake.Repeated, intake.Cancelled, intake.Invalid, intake.Conflict)
+	cfg.Metrics.StartRequests(Accepted, Repeated, Cancelled, Invalid, Conflict)
 	return &Service{
-		intake: intake.Intake{Store: cfg.Store, Wake: cfg.Wake, Alerts: cfg.Alerts, Metrics: cfg.Metrics, Log: cfg.Log, Timeout: cfg.Timeout},
+		intake: Intake{Store: cfg.Store, Wake: cfg.Wake, Alerts: cfg.Alerts, Metrics: cfg.Metrics, Log: cfg.Log, Timeout: cfg.Timeout},
 		cfg:    cfg, usual: make(places, atOnce), urgent: make(places, atOnce), large: make(places, atOnce),
 		holding: make(places, atOnce/2), cancelling: make(places, atOnce),
 		uploads: uploads{places: make(places, maxUploads)},
@@ -102,7 +101,7 @@ func (s *Service) ApplyEach(ctx context.Context, events []contract.RequestEvent,
 	if err != nil {
 		return nil, err
 	}
-	batch := make([]intake.Event, len(events))
+	batch := make([]Event, len(events))
 	for i, e := range events {
 		batch[i].Request = e.Notification
 		if e.EventType == contract.NotificationCancelled { // the bridge has written its hold
@@ -138,11 +137,11 @@ func stale(e contract.RequestEvent, now time.Time, staleAfter time.Duration) boo
 	return due == nil || now.Sub(*due) > staleAfter
 }
 
-func refusalOf(e intake.Event, result intake.Result) error {
+func refusalOf(e Event, result Result) error {
 	switch result.Outcome {
-	case intake.Invalid:
+	case Invalid:
 		return &Refusal{Reason: logging.Plain(e.Unfit.Error(), 1000)}
-	case intake.Conflict:
+	case Conflict:
 		return &Refusal{Reason: fmt.Sprintf("key %q was used for another request: repeat that one exactly, or use a new key", e.Request.Key), Conflict: true}
 	default:
 		return nil
@@ -159,8 +158,8 @@ func (s *Service) ask(ctx context.Context, r contract.Request) (delivery.Request
 	if unfit == nil && expired(r, now) {
 		unfit = fmt.Errorf("expires_at is in the past: it is %s now", now.UTC().Format(time.RFC3339))
 	}
-	event := intake.Event{Request: r, Unfit: unfit}
-	results, err := s.intake.Apply(ctx, []intake.Event{event}, now)
+	event := Event{Request: r, Unfit: unfit}
+	results, err := s.intake.Apply(ctx, []Event{event}, now)
 	if err != nil {
 		return delivery.Requested{}, err
 	}

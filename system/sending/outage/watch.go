@@ -12,7 +12,6 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/internal/incidents"
 	"mailproof/system/platform/retry"
 	"mailproof/system/sending/budget"
 )
@@ -144,7 +143,7 @@ func (f filter) RaiseIncident(ctx context.Context, kind, subject, incident, deta
 	return len(fresh) == 1, err
 }
 
-// RaiseFiltered implements [incidents.Filter].
+// RaiseFiltered implements [alerts.Filter].
 func (f filter) RaiseFiltered(ctx context.Context, all []delivery.Incident) ([]delivery.Incident, error) {
 	subjects := f.watch.otherAlerts()
 	isAboutOutage := func(i delivery.Incident) bool { return slices.Contains(subjects[alerts.Kind(i.Kind)], i.Key) }
@@ -157,5 +156,5 @@ func (f filter) RaiseFiltered(ctx context.Context, all []delivery.Incident) ([]d
 			all = slices.DeleteFunc(slices.Clone(all), isAboutOutage)
 		}
 	}
-	return incidents.Insert(ctx, f.table, all)
+	return alerts.Insert(ctx, f.table, all)
 }

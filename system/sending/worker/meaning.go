@@ -9,7 +9,6 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/internal/memory"
 	"mailproof/system/mail"
 	"mailproof/system/platform/logging"
 	"mailproof/system/sending/budget"
@@ -107,8 +106,8 @@ type result struct {
 	stays      bool // the email goes on waiting in the lane, and not in a retry queue
 	took       time.Duration
 	alert      alerts.Kind
-	segments   int               // of an SMS
-	awaits     memory.MemoryNeed // the worker waits for this memory, and claims the email again
+	segments   int        // of an SMS
+	awaits     MemoryNeed // the worker waits for this memory, and claims the email again
 }
 
 func resultOf(k kind, err error) result {

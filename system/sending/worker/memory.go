@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/memory"
 	"mailproof/system/sending/sms"
 )
 
@@ -16,7 +15,7 @@ var errNoMemory = errors.New("postponed: other emails with large attachments are
 const maxMemoryWait = 15 * time.Second
 
 // SetLimits sets the memory that the lanes of a process share, and the caps of SMS. Call it before the first delivery.
-func (w *Worker) SetLimits(m *memory.MemoryLimit, caps sms.Caps) { w.memory, w.caps = m, caps }
+func (w *Worker) SetLimits(m *MemoryLimit, caps sms.Caps) { w.memory, w.caps = m, caps }
 
 // sendWithinLimits is [Worker.send] within the caps of an SMS, or the memory of an email.
 func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, error) {
@@ -31,7 +30,7 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 	if w.memory == nil || w.cfg.Attachments == nil {
 		return w.send(ctx, c)
 	}
-	need, rendered := memory.MemoryNeed{Urgent: row.Type.IsUrgent()}, false
+	need, rendered := MemoryNeed{Urgent: row.Type.IsUrgent()}, false
 	err := w.cfg.Retry.Do(ctx, "read attachments", nil, func(ctx context.Context) (err error) {
 		need.Files, rendered, err = w.memory.Size(ctx, row)
 		return err
@@ -60,7 +59,7 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 
 // withoutMemory gives the claim back. A retry queue takes seconds, in which the memory would lie idle. So some emails
 // wait in the process instead, up to half of SlowSends.
-func (w *Worker) withoutMemory(need memory.MemoryNeed) result {
+func (w *Worker) withoutMemory(need MemoryNeed) result {
 	if 2*int(w.awaitingMemory.Load()) >= w.cfg.SlowSends {
 		return postpone(errNoMemory, w.memory.Turn(need, w.cfg.Now()))
 	}
@@ -70,7 +69,7 @@ func (w *Worker) withoutMemory(need memory.MemoryNeed) result {
 }
 
 // awaitMemory reserves memory for the next claim of an email, while the lane sends other emails.
-func (w *Worker) awaitMemory(ctx context.Context, c *claimed, need memory.MemoryNeed) (reserved bool) {
+func (w *Worker) awaitMemory(ctx context.Context, c *claimed, need MemoryNeed) (reserved bool) {
 	w.awaitingMemory.Add(1)
 	defer w.awaitingMemory.Add(-1)
 	c.d.LeavePlace()

@@ -10,7 +10,6 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/memory"
 )
 
 type filesOf int64
@@ -35,7 +34,7 @@ func TestLargeEmailWaitsForMemoryWithoutAClaim(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, limit, all := newWorld(t), memory.NewMemoryLimit(64, c.files), memory.MemoryNeed{Files: 1 << 30}
+				w, limit, all := newWorld(t), NewMemoryLimit(64, c.files), MemoryNeed{Files: 1 << 30}
 				w.claims[0].Row.Type, w.settled = c.kind, settledAs(delivery.Failed, time.Second)
 				worker := w.worker()
 				worker.memory = limit

@@ -56,7 +56,6 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/wakeup"
-	"mailproof/system/internal/memory"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/logging"
@@ -186,7 +185,7 @@ type Worker struct {
 	returnMu   sync.Mutex
 	lastReturn time.Time // of a postponed message
 
-	memory         *memory.MemoryLimit // nil: no limit
+	memory         *MemoryLimit // nil: no limit
 	awaitingMemory atomic.Int32
 	caps           sms.Caps
 
@@ -245,7 +244,7 @@ type job struct {
 	assignments    chan scheduler.Assignment
 	permit         *budget.Permit // of the present assignment
 	watch          *watch         // of the present attempt
-	room           *memory.MemoryReservation
+	room           *MemoryReservation
 	primaryRefusal string
 }
 

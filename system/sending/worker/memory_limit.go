@@ -1,5 +1,5 @@
 // Package memory limits the bytes that one process holds for emails with large attachments.
-package memory
+package worker
 
 import (
 	"cmp"

@@ -1,16 +1,11 @@
 // Package incidents stores several alerts in one statement, where their table can do that.
-package incidents
+package alerts
 
 import (
 	"context"
 
 	"mailproof/system/delivery"
 )
-
-// Table stores one alert, and reports whether it is new.
-type Table interface {
-	RaiseIncident(ctx context.Context, kind, key, incident, details string) (bool, error)
-}
 
 // Filter is a table that passes some alerts on to another table.
 type Filter interface {

@@ -3,7 +3,7 @@
 //
 // The events of one key keep their order. Each round (package rounds) is one call of the store for its requests,
 // and one for its cancellations.
-package intake
+package request
 
 import (
 	"context"
@@ -42,11 +42,6 @@ type BatchStore interface {
 	RequestedEach(ctx context.Context, keys []string) (map[string]delivery.Requested, error)
 	RequestEach(ctx context.Context, all []delivery.NewRequest, now time.Time) ([]delivery.RequestResult, error)
 	CancelRequestedEach(ctx context.Context, keys []string) ([]delivery.Requested, error)
-}
-
-// Alerts raises alerts.
-type Alerts interface {
-	Raise(ctx context.Context, a ...alerts.Alert) error
 }
 
 // Intake is safe for concurrent use.
