@@ -1,4 +1,3 @@
-// Package incidents stores several alerts in one statement, where their table can do that.
 package alerts
 
 import (
@@ -12,7 +11,8 @@ type Filter interface {
 	RaiseFiltered(ctx context.Context, all []delivery.Incident) (fresh []delivery.Incident, err error)
 }
 
-// Insert stores alerts, and returns those that are new, also if it fails after them.
+// Insert stores alerts in one statement, where their table can do that. It returns those that are new, also if it
+// fails after them. Unlike a [Raiser], it neither logs nor counts them.
 //
 // It asks for the store's type and not for its method, because a table that embeds the store may override RaiseIncident.
 func Insert(ctx context.Context, table Table, all []delivery.Incident) (fresh []delivery.Incident, err error) {

@@ -96,7 +96,7 @@ func (s *Service) storeHeld(ctx context.Context, key string) (got delivery.Reque
 	if err != nil {
 		return got, err
 	}
-	return got, s.intake.AfterCancel(ctx, got)
+	return got, s.intake.afterCancel(ctx, got)
 }
 
 func (s *Service) storeCancel(ctx context.Context, key string) (delivery.Requested, error) {
@@ -104,5 +104,5 @@ func (s *Service) storeCancel(ctx context.Context, key string) (delivery.Request
 	if err != nil {
 		return got, err
 	}
-	return got, s.intake.AfterCancel(ctx, got)
+	return got, s.intake.afterCancel(ctx, got)
 }

@@ -121,7 +121,7 @@ func (s *Service) servePost(w http.ResponseWriter, r *http.Request) {
 	defer done()
 	if err != nil {
 		if !errors.Is(err, errBusy) {
-			s.cfg.Metrics.Request(Invalid)
+			s.cfg.Metrics.Request(outcomeInvalid)
 		}
 		s.fail(w, err)
 		return

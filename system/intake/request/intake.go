@@ -1,8 +1,3 @@
-// Package intake stores a batch of requests and of their cancellations, with the results that they would have one
-// by one. It counts and logs each, and raises its alerts. Package request decides what is valid.
-//
-// The events of one key keep their order. Each round (package rounds) is one call of the store for its requests,
-// and one for its cancellations.
 package request
 
 import (
@@ -30,11 +25,11 @@ const (
 
 // Outcomes, as the metric names them.
 const (
-	Accepted  = "accepted"
-	Repeated  = "repeated"
-	Cancelled = "cancelled"
-	Invalid   = "invalid"
-	Conflict  = "conflict"
+	outcomeAccepted  = "accepted"
+	outcomeRepeated  = "repeated"
+	outcomeCancelled = "cancelled"
+	outcomeInvalid   = "invalid"
+	outcomeConflict  = "conflict"
 )
 
 // BatchStore is what the intake needs of [delivery.Store].
@@ -44,7 +39,11 @@ type BatchStore interface {
 	CancelRequestedEach(ctx context.Context, keys []string) ([]delivery.Requested, error)
 }
 
-// Intake is safe for concurrent use.
+// Intake stores a batch of requests and of their cancellations, with the results that they would have one by one.
+// It counts and logs each, and raises its alerts. [Service] decides what is valid. It is safe for concurrent use.
+//
+// The events of one key keep their order. Each round of [keybatch.Plan] is one call of the store for its requests,
+// and one for its cancellations.
 type Intake struct {
 	Store BatchStore
 	// Wake is called when a row of this type is due. It must not block.
@@ -72,7 +71,7 @@ type Event struct {
 // Result is what became of an event.
 type Result struct {
 	Outcome string
-	// State is zero if the event is Invalid or a Conflict.
+	// State is zero if the event is invalid or a conflict.
 	State delivery.Requested
 }
 
@@ -104,10 +103,10 @@ func (in Intake) Apply(ctx context.Context, events []Event, now time.Time) ([]Re
 	return results, nil
 }
 
-// AfterCancel reports a cancellation that the caller has stored itself.
-func (in Intake) AfterCancel(ctx context.Context, state delivery.Requested) error {
+// afterCancel reports a cancellation that the caller has stored itself.
+func (in Intake) afterCancel(ctx context.Context, state delivery.Requested) error {
 	failpoint.At(fpAfterCancel)
-	return in.report(ctx, []*entry{{Result: Result{Cancelled, state}}})
+	return in.report(ctx, []*entry{{Result: Result{outcomeCancelled, state}}})
 }
 
 // admit refuses each unfit request whose key is neither stored nor used by an earlier event, and returns the rest.
@@ -134,7 +133,7 @@ func (in Intake) admit(ctx context.Context, batch []*entry) (admitted []*entry, 
 	for _, e := range batch {
 		key := contract.RequestKey(e.Request.Key)
 		if e.Unfit != nil && !used[key] {
-			e.Outcome = Invalid
+			e.Outcome = outcomeInvalid
 			continue
 		}
 		used[key] = true
@@ -209,15 +208,15 @@ func (in Intake) storeRequests(ctx context.Context, entries []*entry, now time.T
 	for i, result := range results {
 		e := entries[i]
 		if result.Conflict {
-			e.Outcome = Conflict
+			e.Outcome = outcomeConflict
 		}
 		if stored := result.State.Row.Status != ""; !stored {
 			continue
 		}
 		failpoint.At(fpAfterInsert)
-		e.Result = Result{Repeated, result.State}
+		e.Result = Result{outcomeRepeated, result.State}
 		if result.State.New {
-			e.Outcome = Accepted
+			e.Outcome = outcomeAccepted
 		}
 		isDue := e.Request.SendAfter == nil || !e.Request.SendAfter.After(now)
 		if isDue && e.State.Row.Status == delivery.Pending {
@@ -241,7 +240,7 @@ func (in Intake) storeCancellations(ctx context.Context, entries []*entry) error
 	for i, state := range states {
 		if stored := state.Row.Status != ""; stored {
 			failpoint.At(fpAfterCancel)
-			entries[i].Result = Result{Cancelled, state}
+			entries[i].Result = Result{outcomeCancelled, state}
 		}
 	}
 	return err
@@ -253,14 +252,14 @@ func answerRepeats(batch []*entry, plan keybatch.Plan) {
 	for i, e := range batch {
 		original := batch[plan.Original[i]]
 		switch {
-		case original.Outcome == Conflict:
-			e.Outcome = Conflict
+		case original.Outcome == outcomeConflict:
+			e.Outcome = outcomeConflict
 		case original == e:
 			latest[e.Request.Key] = e
 		case e.Cancel:
-			e.Result = Result{Cancelled, latest[e.Request.Key].State}
+			e.Result = Result{outcomeCancelled, latest[e.Request.Key].State}
 		default:
-			e.Result = Result{Repeated, latest[e.Request.Key].State}
+			e.Result = Result{outcomeRepeated, latest[e.Request.Key].State}
 			e.State.New = false
 		}
 	}
@@ -274,7 +273,7 @@ func (in Intake) report(ctx context.Context, batch []*entry) error {
 			continue
 		}
 		in.Metrics.Request(e.Outcome)
-		if e.Outcome == Invalid || e.Outcome == Conflict {
+		if e.Outcome == outcomeInvalid || e.Outcome == outcomeConflict {
 			continue
 		}
 		row := e.State.Row
@@ -296,7 +295,7 @@ func (e *entry) alerts() (all []alerts.Alert) {
 		alert.Detail = "its event was read too late"
 		return []alerts.Alert{alert}
 	}
-	if e.Outcome != Cancelled {
+	if e.Outcome != outcomeCancelled {
 		return nil
 	}
 	for _, one := range append([]delivery.Requested{e.State}, e.State.Resends...) {

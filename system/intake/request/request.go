@@ -23,7 +23,7 @@ import (
 	"mailproof/system/platform/metrics"
 )
 
-// fpAfterHold is a crash point after a commit. Package intake has the others.
+// fpAfterHold is a crash point after a commit. intake.go has the others.
 const fpAfterHold = "request.after-hold"
 
 // Alerts raises alerts.
@@ -62,7 +62,7 @@ type Service struct {
 
 // New returns a service.
 func New(cfg Config) *Service {
-	cfg.Metrics.StartRequests(Accepted, Repeated, Cancelled, Invalid, Conflict)
+	cfg.Metrics.StartRequests(outcomeAccepted, outcomeRepeated, outcomeCancelled, outcomeInvalid, outcomeConflict)
 	return &Service{
 		intake: Intake{Store: cfg.Store, Wake: cfg.Wake, Alerts: cfg.Alerts, Metrics: cfg.Metrics, Log: cfg.Log, Timeout: cfg.Timeout},
 		cfg:    cfg, usual: make(places, atOnce), urgent: make(places, atOnce), large: make(places, atOnce),
@@ -139,9 +139,9 @@ func stale(e contract.RequestEvent, now time.Time, staleAfter time.Duration) boo
 
 func refusalOf(e Event, result Result) error {
 	switch result.Outcome {
-	case Invalid:
+	case outcomeInvalid:
 		return &Refusal{Reason: logging.Plain(e.Unfit.Error(), 1000)}
-	case Conflict:
+	case outcomeConflict:
 		return &Refusal{Reason: fmt.Sprintf("key %q was used for another request: repeat that one exactly, or use a new key", e.Request.Key), Conflict: true}
 	default:
 		return nil

@@ -90,7 +90,7 @@ func (w *Worker) attempt(ctx context.Context, c *claimed, assignment scheduler.A
 		return true, w.alertOfProvider(ctx, c, res)
 	}
 	w.leave(c.job)
-	if res.awaits.Files > 0 && !out.Row.Status.Settled() && w.awaitMemory(running, c, res.awaits) {
+	if res.awaits.files > 0 && !out.Row.Status.Settled() && w.awaitMemory(running, c, res.awaits) {
 		w.offer(ctx, c.job)
 		return true, nil
 	}
@@ -163,7 +163,7 @@ func (w *Worker) send(ctx context.Context, c *claimed) (result, error) {
 		return result{}, err
 	}
 	c.bytes = bytes
-	c.room.Shrink(cap(bytes))
+	c.room.shrink(cap(bytes))
 	failpoint.At(fpAfterRender)
 	return w.sendRendered(ctx, c)
 }

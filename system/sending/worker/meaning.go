@@ -107,7 +107,7 @@ type result struct {
 	took       time.Duration
 	alert      alerts.Kind
 	segments   int        // of an SMS
-	awaits     MemoryNeed // the worker waits for this memory, and claims the email again
+	awaits     memoryNeed // the worker waits for this memory, and claims the email again
 }
 
 func resultOf(k kind, err error) result {

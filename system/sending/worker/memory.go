@@ -21,7 +21,7 @@ func (w *Worker) SetLimits(m *MemoryLimit, caps sms.Caps) { w.memory, w.caps = m
 func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, error) {
 	row := c.row
 	defer func() {
-		c.room.Release()
+		c.room.release()
 		c.room = nil
 	}()
 	if row.Channel == contract.SMS {
@@ -30,16 +30,16 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 	if w.memory == nil || w.cfg.Attachments == nil {
 		return w.send(ctx, c)
 	}
-	need, rendered := MemoryNeed{Urgent: row.Type.IsUrgent()}, false
+	need, rendered := memoryNeed{urgent: row.Type.IsUrgent()}, false
 	err := w.cfg.Retry.Do(ctx, "read attachments", nil, func(ctx context.Context) (err error) {
-		need.Files, rendered, err = w.memory.Size(ctx, row)
+		need.files, rendered, err = w.memory.Size(ctx, row)
 		return err
 	})
 	if err != nil {
 		return result{}, err
 	}
 	if c.room == nil {
-		c.room = w.memory.Try(need)
+		c.room = w.memory.try(need)
 	}
 	if c.room == nil {
 		return w.withoutMemory(need), nil
@@ -59,9 +59,9 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 
 // withoutMemory gives the claim back. A retry queue takes seconds, in which the memory would lie idle. So some emails
 // wait in the process instead, up to half of SlowSends.
-func (w *Worker) withoutMemory(need MemoryNeed) result {
+func (w *Worker) withoutMemory(need memoryNeed) result {
 	if 2*int(w.awaitingMemory.Load()) >= w.cfg.SlowSends {
-		return postpone(errNoMemory, w.memory.Turn(need, w.cfg.Now()))
+		return postpone(errNoMemory, w.memory.turn(need, w.cfg.Now()))
 	}
 	res := postpone(errNoMemory, atOnce)
 	res.awaits = need
@@ -69,13 +69,13 @@ func (w *Worker) withoutMemory(need MemoryNeed) result {
 }
 
 // awaitMemory reserves memory for the next claim of an email, while the lane sends other emails.
-func (w *Worker) awaitMemory(ctx context.Context, c *claimed, need MemoryNeed) (reserved bool) {
+func (w *Worker) awaitMemory(ctx context.Context, c *claimed, need memoryNeed) (reserved bool) {
 	w.awaitingMemory.Add(1)
 	defer w.awaitingMemory.Add(-1)
 	c.d.LeavePlace()
 	ctx, cancel := context.WithTimeout(ctx, maxMemoryWait)
 	defer cancel()
 	defer context.AfterFunc(w.stopping, cancel)()
-	c.room = w.memory.Wait(ctx, need)
+	c.room = w.memory.wait(ctx, need)
 	return c.room != nil
 }

@@ -1,4 +1,3 @@
-// Package memory limits the bytes that one process holds for emails with large attachments.
 package worker
 
 import (
@@ -15,13 +14,14 @@ import (
 const (
 	// smallAttachments attachments need no reservation: the number of attempts bounds them well enough.
 	smallAttachments = 256 << 10
-	// copiesInMemory of its files exist until an email is stored: read, decoded, rendered, and in the driver's buffers.
+	// copiesInMemory of an email's files exist until it is stored: read, decoded, rendered, and in the driver's buffers.
 	copiesInMemory = 7
 	// Postponed emails come back turnGap apart, so that many of them do not keep the database busy.
 	firstTurn, turnGap = 500 * time.Millisecond, 15 * time.Millisecond
 )
 
-// MemoryLimit is shared by the lanes of a process. A quarter of it is kept for urgent emails.
+// MemoryLimit limits the bytes that one process holds for emails with large attachments. Its lanes share it, and a
+// quarter is kept for urgent emails.
 type MemoryLimit struct {
 	Sizes
 	common, urgent memoryShare
@@ -37,31 +37,31 @@ type memoryShare struct {
 }
 
 // NewMemoryLimit makes a limit of so many MiB; 0 means 128.
-func NewMemoryLimit(mib int, store Sizes) *MemoryLimit {
+func NewMemoryLimit(mib int, sizes Sizes) *MemoryLimit {
 	quarter := int64(min(cmp.Or(mib, 128), 1<<30)) << 18
 	return &MemoryLimit{
-		Sizes:  store,
+		Sizes:  sizes,
 		common: memoryShare{size: 3 * quarter, free: semaphore.NewWeighted(3 * quarter)},
 		urgent: memoryShare{size: quarter, free: semaphore.NewWeighted(quarter)},
 	}
 }
 
-// MemoryNeed is what one email asks for.
-type MemoryNeed struct {
-	Files  int64 // bytes of its attachments
-	Urgent bool
+// memoryNeed is what one email asks for.
+type memoryNeed struct {
+	files  int64 // bytes of its attachments
+	urgent bool
 }
 
-func (l *MemoryLimit) shareOf(n MemoryNeed) *memoryShare {
-	if n.Urgent {
+func (l *MemoryLimit) shareOf(n memoryNeed) *memoryShare {
+	if n.urgent {
 		return &l.urgent
 	}
 	return &l.common
 }
 
 // reservation is at most the whole share: a larger email is prepared alone.
-func (s *memoryShare) reservation(n MemoryNeed) *MemoryReservation {
-	return &MemoryReservation{of: s, bytes: min(copiesInMemory*n.Files, s.size)}
+func (s *memoryShare) reservation(n memoryNeed) *memoryReservation {
+	return &memoryReservation{of: s, bytes: min(copiesInMemory*n.files, s.size)}
 }
 
 // release collects the garbage before much of it piles up: with notifyd's GOGC, the heap would grow to five
@@ -74,10 +74,10 @@ func (s *memoryShare) release(bytes int64) {
 	s.free.Release(bytes)
 }
 
-// Try reserves memory if it is free now, and nobody waits for it. Otherwise it returns nil.
-func (l *MemoryLimit) Try(n MemoryNeed) *MemoryReservation {
-	if n.Files <= smallAttachments {
-		return &MemoryReservation{}
+// try reserves memory if it is free now, and nobody waits for it. Otherwise it returns nil.
+func (l *MemoryLimit) try(n memoryNeed) *memoryReservation {
+	if n.files <= smallAttachments {
+		return &memoryReservation{}
 	}
 	for _, s := range []*memoryShare{&l.common, l.shareOf(n)} {
 		if r := s.reservation(n); r.of.free.TryAcquire(r.bytes) {
@@ -87,16 +87,16 @@ func (l *MemoryLimit) Try(n MemoryNeed) *MemoryReservation {
 	return nil
 }
 
-// Wait reserves memory in the order of the calls. It returns nil if ctx ends first.
-func (l *MemoryLimit) Wait(ctx context.Context, n MemoryNeed) *MemoryReservation {
+// wait reserves memory in the order of the calls. It returns nil if ctx ends first.
+func (l *MemoryLimit) wait(ctx context.Context, n memoryNeed) *memoryReservation {
 	if r := l.shareOf(n).reservation(n); r.of.free.Acquire(ctx, r.bytes) == nil {
 		return r
 	}
 	return nil
 }
 
-// Turn returns for how long to postpone an email that got no memory.
-func (l *MemoryLimit) Turn(n MemoryNeed, now time.Time) time.Duration {
+// turn returns for how long to postpone an email that got no memory.
+func (l *MemoryLimit) turn(n memoryNeed, now time.Time) time.Duration {
 	s := l.shareOf(n)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,19 +105,19 @@ func (l *MemoryLimit) Turn(n MemoryNeed, now time.Time) time.Duration {
 	return firstTurn + wait
 }
 
-// MemoryReservation is the memory of one email. A nil one holds nothing.
-type MemoryReservation struct {
+// memoryReservation is the memory of one email. A nil one holds nothing.
+type memoryReservation struct {
 	of    *memoryShare
 	bytes int64
 }
 
-// Shrink gives back all but so many bytes.
-func (r *MemoryReservation) Shrink(to int) {
+// shrink gives back all but so many bytes.
+func (r *memoryReservation) shrink(to int) {
 	if r != nil && r.bytes > int64(to) {
 		r.of.release(r.bytes - int64(to))
 		r.bytes = int64(to)
 	}
 }
 
-// Release gives back everything. It may be repeated.
-func (r *MemoryReservation) Release() { r.Shrink(0) }
+// release gives back everything. It may be repeated.
+func (r *memoryReservation) release() { r.shrink(0) }

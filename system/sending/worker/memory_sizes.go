@@ -17,7 +17,7 @@ type Sizes interface {
 	Size(ctx context.Context, row delivery.Row) (files int64, rendered bool, err error)
 }
 
-// StoredSizes reads the tables of package delivery.
+// StoredSizes implements [Sizes] with the tables of package delivery.
 type StoredSizes struct{ Pool *pgxpool.Pool }
 
 // sqlAttachmentsSize reads no content: octet_length needs only its header.

@@ -34,16 +34,16 @@ func TestLargeEmailWaitsForMemoryWithoutAClaim(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, limit, all := newWorld(t), NewMemoryLimit(64, c.files), MemoryNeed{Files: 1 << 30}
+				w, limit, all := newWorld(t), NewMemoryLimit(64, c.files), memoryNeed{files: 1 << 30}
 				w.claims[0].Row.Type, w.settled = c.kind, settledAs(delivery.Failed, time.Second)
 				worker := w.worker()
 				worker.memory = limit
 				worker.cfg.Attachments = func(context.Context, delivery.Row) ([]contract.Attachment, error) { return nil, nil }
-				time.AfterFunc(c.fullFor, limit.Try(all).Release)
+				time.AfterFunc(c.fullFor, limit.try(all).release)
 				w.deliver(t.Context(), worker, body(t))
 				require.Equal(t, append(c.want, retry10s, "ack"), w.steps)
 				time.Sleep(2 * time.Hour)
-				require.NotNil(t, limit.Try(all), "all memory is given back")
+				require.NotNil(t, limit.try(all), "all memory is given back")
 				require.Zero(t, worker.awaitingMemory.Load())
 			})
 		})

@@ -244,7 +244,7 @@ type job struct {
 	assignments    chan scheduler.Assignment
 	permit         *budget.Permit // of the present assignment
 	watch          *watch         // of the present attempt
-	room           *MemoryReservation
+	room           *memoryReservation
 	primaryRefusal string
 }
 
@@ -308,7 +308,7 @@ func (w *Worker) run(ctx context.Context, j *job) error {
 	w.offer(ctx, j)
 	defer func() {
 		w.leave(j)
-		j.room.Release()
+		j.room.release()
 	}()
 	if j.leavesAtOnce {
 		j.d.LeavePlace()
