@@ -89,7 +89,7 @@ func (p *Plan) everyGroup(further ...scenarios.Schedule) []scenarios.Schedule {
 	p.Planned = earlier
 	all = append(all, further...)
 	length := func(s scenarios.Schedule) time.Duration {
-		if alone(s) {
+		if mustRunAlone(s) {
 			return 0
 		}
 		return max(faultsEnd(s), nestsLast(s))

@@ -50,7 +50,7 @@ func TestEveryGroupTriesEachFaultOnASlowMachineWithAnySeed(t *testing.T) {
 			require.Len(t, ran, len(groups))
 			require.Empty(t, s.Report().NotTried, "seed %d", seed)
 			require.Zero(t, s.progress.GroupsLeft)
-			require.True(t, alone(ran[len(ran)-1]), "the others would wait for the one that stops the servers")
+			require.True(t, mustRunAlone(ran[len(ran)-1]), "the others would wait for the one that stops the servers")
 		}
 	}
 }

@@ -47,7 +47,7 @@ func TestMonolithdTakesNoFaultFromThePipelineAndTheReportNamesEachTarget(t *test
 	t.Parallel()
 	s := &Search{Seed: 1, EveryGroup: true, AlsoMonolith: true}
 	ran := searchWith(t, s, time.Minute, 0)
-	require.True(t, alone(ran[len(ran)-1]))
+	require.True(t, mustRunAlone(ran[len(ran)-1]))
 	report := s.Report()
 	require.Empty(t, report.NotTried)
 	require.Len(t, report.Runs, len(ran))

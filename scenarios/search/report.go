@@ -63,7 +63,7 @@ func (s *Search) Report() reports.Search {
 		r.Verdict = verify.Fail
 		r.Failed = s.found.Result.FailedChecks()
 		r.Evidence, _ = filepath.Rel(s.Dir, s.found.Dir) // it is below that folder
-	case p.twice != "":
+	case p.hasUndecidedRepeat:
 		r.Reason = "no verdict alone either: " + p.Last
 	case r.Verdict != verify.Pass:
 		r.Reason = "no schedule with a fault was decided"

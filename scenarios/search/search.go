@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -42,19 +41,19 @@ type Search struct {
 	// execute runs a schedule. Tests replace it.
 	execute func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error)
 
-	rabbitMQ bool // runs
+	hasRabbitMQ bool // RabbitMQ is among the servers
 
 	machine sync.RWMutex // locked by a schedule that runs alone
 
-	mu        sync.Mutex // guards Coverage and what follows
-	progress  Progress
-	undecided []string // folders that are kept
-	found     *Found
-	broken    *Found
-	tried     map[string]bool // faults that took effect
-	repeated  []reports.Repeated
-	runs      []reports.SearchRun
-	nextStart time.Time
+	mu            sync.Mutex // guards Coverage and what follows
+	progress      Progress
+	undecidedDirs []string        // the evidence that is kept, the oldest first
+	found         *Found          // the first schedule that failed
+	harnessError  *Found          // the first schedule whose repeat ended with an error of the harness
+	tried         map[string]bool // faults that took effect
+	repeated      []reports.Repeated
+	runs          []reports.SearchRun
+	nextStart     time.Time // the earliest start of the next schedule that runs beside others
 }
 
 // keptUndecided is how many runs that could not be decided keep their evidence, the latest ones.
@@ -73,14 +72,17 @@ type Progress struct {
 	// Last says what the last schedule was that could not be decided.
 	Last string
 
-	survived int            // faults of the schedules that passed
-	twice    verify.Verdict // of a schedule that could not be decided alone either
+	survived int // faults of the schedules that passed
+	// hasUndecidedRepeat is true once a schedule could not be decided alone either. repeatVerdict is the verdict of
+	// the latest such run.
+	hasUndecidedRepeat bool
+	repeatVerdict      verify.Verdict
 }
 
 // Verdict of a search that has found nothing.
 func (p Progress) Verdict() verify.Verdict {
-	if p.twice != "" {
-		return p.twice
+	if p.hasUndecidedRepeat {
+		return p.repeatVerdict
 	}
 	if p.survived == 0 {
 		return verify.Undecided
@@ -103,7 +105,7 @@ func (f *Found) Check() string { return f.Result.Findings[0].Invariant }
 // New returns a search on the servers of a launcher.
 func New(on scenarios.Launcher) *Search {
 	return &Search{
-		Apart: customers / perSecond * time.Second / 2, rabbitMQ: on.Versions().RabbitMQ != "",
+		Apart: customers / perSecond * time.Second / 2, hasRabbitMQ: on.Versions().RabbitMQ != "",
 		execute: func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error) {
 			return run(ctx, on, schedule, dir)
 		},
@@ -120,54 +122,108 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 		return nil, err
 	}
 	end := time.Now().Add(length)
-	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, RabbitMQ: s.rabbitMQ, Planned: s.Coverage.clone()}
-	var owed []scenarios.Schedule
+	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, RabbitMQ: s.hasRabbitMQ, Planned: s.Coverage.clone()}
+	var required []scenarios.Schedule // these run first, and also after the end
 	if s.EveryGroup {
-		var further []scenarios.Schedule
-		if s.AlsoMonolith {
-			further = monolithGroups(s.Seed)
-		}
-		owed = plan.everyGroup(further...)
-		s.progress.GroupsLeft = len(owed)
-		if s.Progress != nil {
-			s.Progress(s.progress)
-		}
+		required = s.planGroups(&plan)
 	}
-	more := func(n int) bool { return n <= len(owed) || time.Now().Before(end) }
-	err := while(ctx, more, s.Parallel, func(n int) func(context.Context) error {
+	isWanted := func(n int) bool { return n <= len(required) || time.Now().Before(end) }
+	err := while(ctx, isWanted, s.Parallel, func(n int) func(context.Context) error {
 		var schedule scenarios.Schedule
-		if n <= len(owed) {
-			schedule = owed[n-1]
+		if n <= len(required) {
+			schedule = required[n-1]
 		} else {
 			schedule = plan.Next()
 		}
 		if schedule.Marketing == fullFlood && time.Until(end) < floodTakes {
 			return nil
 		}
+		dir := filepath.Join(s.Dir, fmt.Sprintf("%04d", n))
 		return func(ctx context.Context) error {
-			dir := filepath.Join(s.Dir, fmt.Sprintf("%04d", n))
-			first, err := s.one(ctx, schedule, dir, func() bool { return more(n) }, nil)
-			if first != nil && err == nil {
-				_, err = s.one(ctx, schedule, dir+"-again", nil, first)
-			}
-			return err
+			return s.runAndRepeat(ctx, schedule, dir, func() bool { return isWanted(n) })
 		}
 	})
 	return s.found, err
 }
 
-// alone reports a schedule that needs the servers for itself. Tickets are on time beside a full flood, but
+// planGroups draws the schedule of each group of faults, and announces their number.
+func (s *Search) planGroups(plan *Plan) []scenarios.Schedule {
+	var onMonolith []scenarios.Schedule
+	if s.AlsoMonolith {
+		onMonolith = monolithGroups(s.Seed)
+	}
+	schedules := plan.everyGroup(onMonolith...)
+	s.progress.GroupsLeft = len(schedules)
+	s.announceProgress()
+	return schedules
+}
+
+func (s *Search) announceProgress() {
+	if s.Progress != nil {
+		s.Progress(s.progress)
+	}
+}
+
+// mustRunAlone reports a schedule that needs the servers for itself. Tickets are on time beside a full flood, but
 // not beside other schedules too.
-func alone(s scenarios.Schedule) bool {
+func mustRunAlone(s scenarios.Schedule) bool {
 	return s.Marketing >= fullFlood || s.WholeCampaign || s.Exclusive()
 }
 
-// one runs a schedule if it is still wanted, and records the result. If that has no verdict, it returns
-// why, and the caller passes this as first to repeat the schedule. Then it runs alone in any case,
-// and undecided counts as a failure.
-func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir string, wanted func() bool, first *verify.Finding) (undecided *verify.Finding, err error) {
-	again := first != nil
-	if again || alone(schedule) {
+// round says which run of a schedule a [trial] is.
+type round int
+
+const (
+	firstRound round = iota
+	// repeatRound follows a first round that was undecided. It runs alone, so no other schedule can have slowed it,
+	// and a time limit that it misses is a failure.
+	repeatRound
+)
+
+func (r round) strictness() strictness {
+	if r == repeatRound {
+		return strict
+	}
+	return lenient
+}
+
+// trial is one run of a schedule.
+type trial struct {
+	schedule scenarios.Schedule
+	dir      string
+	round    round
+	// isWanted is asked when a first round could start: the search's time may have ended while it waited.
+	isWanted func() bool
+	// reason is the finding that left the first round undecided. Only a repeat has one.
+	reason verify.Finding
+}
+
+// repeatSuffix ends the name of a repeat's folder.
+const repeatSuffix = "-again"
+
+func (t trial) evidenceDir(result reports.Scenario) string { return filepath.Join(t.dir, result.Dir) }
+
+func (t trial) asFound(result reports.Scenario) *Found {
+	return &Found{Schedule: t.schedule, Result: result, Dir: t.evidenceDir(result), Failed: 1, Runs: 1}
+}
+
+// runAndRepeat runs a schedule, and repeats it alone if that run is undecided. Its error ends the search, and is
+// errFound if the schedule fails.
+func (s *Search) runAndRepeat(ctx context.Context, schedule scenarios.Schedule, dir string, isWanted func() bool) error {
+	first, err := s.runTrial(ctx, trial{schedule: schedule, dir: dir, round: firstRound, isWanted: isWanted})
+	if err != nil {
+		return err
+	}
+	if first.outcome != runUndecided {
+		return nil
+	}
+	_, err = s.runTrial(ctx, trial{schedule: schedule, dir: dir + repeatSuffix, round: repeatRound, reason: first.result.Findings[0]})
+	return err
+}
+
+// runTrial waits for the machine, runs the schedule and records the result.
+func (s *Search) runTrial(ctx context.Context, t trial) (judgedRun, error) {
+	if t.round == repeatRound || mustRunAlone(t.schedule) {
 		s.machine.Lock()
 		defer s.machine.Unlock()
 	} else {
@@ -175,81 +231,22 @@ func (s *Search) one(ctx context.Context, schedule scenarios.Schedule, dir strin
 		defer s.machine.RUnlock()
 		s.awaitTurn(ctx)
 	}
-	if isLate := !again && !wanted(); isLate || ctx.Err() != nil {
-		return nil, nil
+	isTooLate := t.round == firstRound && !t.isWanted()
+	if isTooLate || ctx.Err() != nil {
+		return judgedRun{outcome: runAbandoned}, nil
 	}
-	result, err := s.execute(ctx, schedule, dir)
-	switch {
-	case err != nil:
-		return nil, err
-	case ctx.Err() != nil:
-		return nil, os.RemoveAll(dir) // cut short
+	result, err := s.execute(ctx, t.schedule, t.dir)
+	if err != nil {
+		return judgedRun{outcome: runAbandoned}, err
 	}
-	evidenceDir := filepath.Join(dir, result.Dir)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	isOwnTarget := schedule.Monolith == s.Monolith // the coverage and the faults that were tried are those of one target
-	// Without a history the verdict is a harness error.
-	if h, err := evidence.Load(filepath.Join(evidenceDir, evidence.FileName)); err == nil && isOwnTarget {
-		s.Coverage.add(h)
-		if err := writeJSON(s.CoverageFile, s.Coverage); err != nil {
-			return nil, err
-		}
+	if ctx.Err() != nil {
+		return judgedRun{outcome: runAbandoned}, os.RemoveAll(t.dir)
 	}
-	p := &s.progress
-	p.Schedules, p.Emails, p.Faults = p.Schedules+1, p.Emails+result.Counts.Confirmed, p.Faults+len(schedule.Faults)
-	if result.Counts.Campaign != nil {
-		p.Emails += result.Counts.Campaign.Confirmed
-	}
-	if !again {
-		p.GroupsLeft = max(0, p.GroupsLeft-1)
-	}
-	p.Visited, p.Of = s.Coverage.Visited(s.Monolith)
-	if isOwnTarget {
-		s.noteTried(result.Faults)
-	}
-	switch {
-	case failure(&result, "", again):
-		err = errFound
-		p.Outcomes = p.Outcomes.Plus(result.Outcomes).Plus(result.Marketing)
-		if s.found == nil {
-			s.found = &Found{Schedule: schedule, Result: result, Dir: evidenceDir, Failed: 1, Runs: 1}
-		}
-	case result.Verdict == verify.Pass:
-		p.survived += len(schedule.Faults)
-		p.Outcomes = p.Outcomes.Plus(result.Outcomes).Plus(result.Marketing)
-		err = os.RemoveAll(dir)
-	case idle(&result):
-		p.Idle++
-		err = os.RemoveAll(dir)
-	default:
-		undecided = &result.Findings[0]
-		p.Undecided++
-		p.Last = fmt.Sprintf("%s: %s: %s", dir, result.Verdict, result.Findings[0].Text)
-		if s.undecided = append(s.undecided, dir); len(s.undecided) > keptUndecided {
-			err = os.RemoveAll(s.undecided[0])
-			s.undecided = s.undecided[1:]
-		}
-		if again {
-			p.twice = result.Verdict
-		}
-		if p.twice == verify.HarnessError { // the servers may be broken
-			err = errors.New(p.Last)
-			if again && s.broken == nil && broke(&result) {
-				s.broken = &Found{Schedule: schedule, Result: result, Dir: evidenceDir, Failed: 1, Runs: 1}
-			}
-		}
-	}
-	s.noteRun(filepath.Base(dir), schedule, result.Verdict)
-	if again {
-		s.repeated = append(s.repeated, reports.Repeated{Schedule: strings.TrimSuffix(filepath.Base(dir), "-again"), First: *first, Alone: result.Verdict})
-	}
-	if s.Progress != nil {
-		s.Progress(*p)
-	}
-	return undecided, err
+	judged := judgeRun(result, t.round.strictness())
+	return judged, s.record(t, judged)
 }
 
+// awaitTurn reserves the next start, and waits for it.
 func (s *Search) awaitTurn(ctx context.Context) {
 	s.mu.Lock()
 	wait := max(0, time.Until(s.nextStart))
@@ -258,54 +255,104 @@ func (s *Search) awaitTurn(ctx context.Context) {
 	sleep.For(ctx, wait)
 }
 
-// assurance is the check that a run can prove something.
-const assurance = "assurance"
-
-// broken reports a missing witness of a fault that always has one: a process did not end
-// properly, or marketing was not accepted.
-func broken(r *reports.Scenario) bool {
-	return slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool {
-		return f.Witness == "" && certain(f.Name)
-	})
+// record adds a trial to the coverage, the progress and the report. Its error ends the search.
+func (s *Search) record(t trial, judged judgedRun) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	result := judged.result
+	if t.schedule.Monolith == s.Monolith { // the coverage and the faults that were tried are those of one target
+		if err := s.addCoverage(t.evidenceDir(result)); err != nil {
+			return err
+		}
+		s.noteTried(result.Faults)
+	}
+	s.progress.Visited, s.progress.Of = s.Coverage.Visited(s.Monolith)
+	s.progress.add(t, judged)
+	folder := filepath.Base(t.dir)
+	s.noteRun(folder, t.schedule, result.Verdict)
+	if t.round == repeatRound {
+		s.repeated = append(s.repeated, reports.Repeated{Schedule: strings.TrimSuffix(folder, repeatSuffix), First: t.reason, Alone: result.Verdict})
+	}
+	var err error
+	switch judged.outcome {
+	case runFailed:
+		if s.found == nil {
+			s.found = t.asFound(result)
+		}
+		err = errFound
+	case runUndecided:
+		err = s.recordUndecided(t, result)
+	default:
+		err = os.RemoveAll(t.dir)
+	}
+	s.announceProgress()
+	return err
 }
 
-// idle reports a run that proves nothing because a fault met no email.
-func idle(r *reports.Scenario) bool {
-	return r.Verdict == verify.Invalid && !broken(r) &&
-		!slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool { return f.Outcome == evidence.Indeterminate }) &&
-		slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool { return f.Witness == "" }) &&
-		!slices.ContainsFunc(r.Findings, func(f verify.Finding) bool { return f.Invariant != assurance })
+// addCoverage adds what a run has visited to the coverage and its file. It needs s.mu.
+func (s *Search) addCoverage(evidenceDir string) error {
+	history, err := evidence.Load(filepath.Join(evidenceDir, evidence.FileName))
+	if err != nil {
+		return nil // a run without a history has a harness error as its verdict
+	}
+	s.Coverage.add(history)
+	return writeJSON(s.CoverageFile, s.Coverage)
 }
 
-// failure reports whether the run fails this check ("" for any), and moves that finding to the
-// front. With strict, a system that does not become idle fails too, and so does a broken fault.
-// Both are missed time limits, so the machine must have been able to decide.
-func failure(r *reports.Scenario, check string, strict bool) bool {
-	strict = strict && r.Machine == ""
-	at := slices.IndexFunc(r.Findings, func(f verify.Finding) bool {
-		return (check == "" || f.Invariant == check) &&
-			(f.Verdict == verify.Fail || strict && (f.Verdict == verify.Undecided || f.Invariant == assurance && broken(r)))
-	})
-	if at < 0 {
-		return false
+// add counts a trial.
+func (p *Progress) add(t trial, judged judgedRun) {
+	result := judged.result
+	p.Schedules++
+	p.Faults += len(t.schedule.Faults)
+	p.Emails += result.Counts.Confirmed
+	if result.Counts.Campaign != nil {
+		p.Emails += result.Counts.Campaign.Confirmed
 	}
-	breach := slices.IndexFunc(r.Findings, func(f verify.Finding) bool { return f.Verdict == verify.Fail && !f.Limit })
-	if check == "" && breach >= 0 { // it matters more than a missed time limit
-		at = breach
+	if t.round == firstRound {
+		p.GroupsLeft = max(0, p.GroupsLeft-1)
 	}
-	r.Findings[0], r.Findings[at] = r.Findings[at], r.Findings[0]
-	r.Findings[0].Limit = r.Findings[0].Limit || r.Findings[0].Verdict != verify.Fail
-	r.Verdict, r.Findings[0].Verdict = verify.Fail, verify.Fail
-	return true
+	switch judged.outcome {
+	case runFailed:
+		p.Outcomes = p.Outcomes.Plus(result.Outcomes).Plus(result.Marketing)
+	case runPassed:
+		p.Outcomes = p.Outcomes.Plus(result.Outcomes).Plus(result.Marketing)
+		p.survived += len(t.schedule.Faults)
+	case runIdle:
+		p.Idle++
+	case runUndecided:
+		p.Undecided++
+		p.Last = fmt.Sprintf("%s: %s: %s", t.dir, result.Verdict, result.Findings[0].Text)
+		if t.round == repeatRound {
+			p.hasUndecidedRepeat = true
+			p.repeatVerdict = result.Verdict
+		}
+	case runAbandoned: // it has no result to count
+	}
 }
 
-// broke reports an error of the harness, and moves that finding to the front.
-func broke(r *reports.Scenario) bool {
-	at := slices.IndexFunc(r.Findings, func(f verify.Finding) bool { return f.Verdict == verify.HarnessError })
-	if at > 0 {
-		r.Findings[0], r.Findings[at] = r.Findings[at], r.Findings[0]
+// recordUndecided keeps the evidence of an undecided trial. Once a repeat has ended with an error of the harness, it
+// returns an error, because the servers may be broken. It needs s.mu.
+func (s *Search) recordUndecided(t trial, result reports.Scenario) error {
+	removeErr := s.keepUndecided(t.dir)
+	if s.progress.repeatVerdict != verify.HarnessError {
+		return removeErr
 	}
-	return at >= 0
+	reordered, hasError := asHarnessError(result)
+	if hasError && t.round == repeatRound && s.harnessError == nil {
+		s.harnessError = t.asFound(reordered)
+	}
+	return errors.New(s.progress.Last)
+}
+
+// keepUndecided adds a folder to those that are kept, and removes the oldest if they are too many. It needs s.mu.
+func (s *Search) keepUndecided(dir string) error {
+	s.undecidedDirs = append(s.undecidedDirs, dir)
+	if len(s.undecidedDirs) <= keptUndecided {
+		return nil
+	}
+	oldest := s.undecidedDirs[0]
+	s.undecidedDirs = s.undecidedDirs[1:]
+	return os.RemoveAll(oldest)
 }
 
 // run runs one schedule and saves it beside its evidence.

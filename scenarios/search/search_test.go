@@ -315,7 +315,8 @@ func TestOnlyAMachineThatCanDecideFailsASystemThatIsStillBusy(t *testing.T) {
 	for machine, want := range map[string]bool{"": true, "the run could use only one core": false} {
 		result := found(verify.Undecided, "quiesced")
 		result.Machine = machine
-		require.Equal(t, want, failure(&result, "", true))
+		result, fails := asFailure(result, strict)
+		require.Equal(t, want, fails)
 		require.Equal(t, want, (&Search{Parallel: 3}).atOnce(&Found{Result: result}, scenarios.Schedule{}) == 1, "it is made smaller by runs alone")
 	}
 }
@@ -476,6 +477,8 @@ func TestALostEmailIsReportedBeforeAMissedTimeLimit(t *testing.T) {
 	result := reports.Scenario{Findings: []verify.Finding{
 		{Invariant: "on-time", Verdict: verify.Fail, Limit: true}, {Invariant: "nothing-lost", Verdict: verify.Fail},
 	}}
-	require.True(t, failure(&result, "", false))
-	require.Equal(t, "nothing-lost", result.Findings[0].Invariant)
+	failed, fails := asFailure(result, lenient)
+	require.True(t, fails)
+	require.Equal(t, "nothing-lost", failed.Findings[0].Invariant)
+	require.Equal(t, "on-time", result.Findings[0].Invariant, "the given result is unchanged")
 }

@@ -24,8 +24,11 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say 
 		},
 		run: func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, bool, error) {
 			result, err := s.execute(ctx, schedule, dir)
-			fails := err == nil && failure(&result, f.Check(), true)
-			return result, fails, err
+			if err != nil {
+				return result, false, err
+			}
+			failed, fails := asFailureOf(result, f.Check(), strict)
+			return failed, fails, nil
 		},
 		atOnce: func(now state, schedule scenarios.Schedule) int {
 			return s.atOnce(&Found{Result: now.result}, schedule)
@@ -41,7 +44,7 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say 
 
 // atOnce is how many runs of a schedule are made at a time. Only a run alone can fail by a time limit.
 func (s *Search) atOnce(f *Found, schedule scenarios.Schedule) int {
-	if alone(schedule) || f.Result.Findings[0].Limit {
+	if mustRunAlone(schedule) || f.Result.Findings[0].Limit {
 		return 1
 	}
 	return max(s.Parallel, 1)

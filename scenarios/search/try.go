@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"mailproof/harness/faults"
@@ -15,11 +14,22 @@ import (
 // does a system that is not idle in time fail too. A run that does not fail keeps no evidence.
 func (s *Search) Try(ctx context.Context, schedule scenarios.Schedule, dir string, alone bool) (*Found, error) {
 	result, err := s.execute(ctx, schedule, dir)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case ctx.Err() == nil && (failure(&result, "", alone) || alone && broke(&result)):
-		return &Found{Schedule: schedule, Result: result, Dir: filepath.Join(dir, result.Dir), Failed: 1, Runs: 1}, nil
+	}
+	if ctx.Err() != nil {
+		return nil, os.RemoveAll(dir)
+	}
+	level := lenient
+	if alone {
+		level = strict
+	}
+	t := trial{schedule: schedule, dir: dir}
+	if failed, fails := asFailure(result, level); fails {
+		return t.asFound(failed), nil
+	}
+	if reordered, hasError := asHarnessError(result); hasError && alone {
+		return t.asFound(reordered), nil
 	}
 	return nil, os.RemoveAll(dir)
 }
@@ -29,7 +39,7 @@ func (s *Search) Try(ctx context.Context, schedule scenarios.Schedule, dir strin
 func (s *Search) Broken() *Found {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.broken
+	return s.harnessError
 }
 
 // Numbered is a schedule of a search, with its number from 1.
@@ -43,7 +53,7 @@ type Numbered struct {
 func Likely(seed uint64, like scenarios.Scenario) (all []Numbered) {
 	plan := Plan{Seed: seed, Monolith: like.System.Monolith, Planned: Coverage{}}
 	for n := range len(groups) {
-		if schedule := plan.Next(); !alone(schedule) {
+		if schedule := plan.Next(); !mustRunAlone(schedule) {
 			all = append(all, Numbered{schedule, n + 1})
 		}
 	}
