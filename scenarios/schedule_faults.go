@@ -65,22 +65,33 @@ var scheduleCounterparts = map[string]string{
 	"instance-stopped":           "mail-service-down",
 }
 
+const faultReference = `see "Faults for your schedules" in docs/reference/faults.md`
+
+// UnknownFaultError is the error for a name that no fault of the notification system has.
+type UnknownFaultError struct {
+	Name   string
+	usable []string
+}
+
+func (e UnknownFaultError) Error() string {
+	return fmt.Sprintf("no fault is called %q in a schedule%s (%s)", e.Name, spelling.Suggest(e.Name, slices.Values(e.usable)), faultReference)
+}
+
 // unknownFault is the error for a name that no schedule can have.
 func unknownFault(name string, usable []string) error {
-	const reference = `see "Faults for your schedules" in docs/reference/faults.md`
-	var owner string
 	if _, ok := faults.Find(faults.InScenarios, name); ok {
-		owner = "the built-in scenarios"
-	} else if _, ok := faults.Find(faults.InApplications, name); ok {
-		owner = `"mailproof test"`
-	} else {
-		return fmt.Errorf("no fault is called %q in a schedule%s (%s)", name, spelling.Suggest(name, slices.Values(usable)), reference)
+		return FaultOnlyIn("the built-in scenarios", name)
 	}
+	return UnknownFaultError{Name: name, usable: usable}
+}
+
+// FaultOnlyIn is the error for a schedule with a fault that only owner has.
+func FaultOnlyIn(owner, name string) error {
 	var advice string
 	if counterpart := scheduleCounterparts[name]; counterpart != "" {
 		advice = fmt.Sprintf("; use %q instead", counterpart)
 	}
-	return fmt.Errorf("a schedule cannot use the fault %s, which exists only in %s%s (%s)", name, owner, advice, reference)
+	return fmt.Errorf("a schedule cannot use the fault %s, which exists only in %s%s (%s)", name, owner, advice, faultReference)
 }
 
 // scheduledKind is zero for a name that no schedule can have.

@@ -60,15 +60,15 @@ func TestAScheduleThatCannotBeRun(t *testing.T) {
 
 func TestAFaultThatNoScheduleHasIsRefusedWithItsOwner(t *testing.T) {
 	t.Parallel()
-	for _, k := range faults.Catalogue() {
+	for _, k := range faults.Kinds(faults.BuiltIn) {
 		if scheduledKind(k.Name).Name == "" {
 			require.ErrorContains(t, Schedule{}.faultProblem(Scheduled{Name: k.Name}), "a schedule cannot use the fault "+k.Name)
 		}
 	}
 	require.ErrorContains(t, unknownFault("kill-at-random", nil), `only in the built-in scenarios; use "mail-service-killed"`)
-	require.ErrorContains(t, unknownFault("worker-lost", nil), `only in "mailproof test"`)
 	for name, counterpart := range scheduleCounterparts {
-		require.ErrorContains(t, Schedule{}.faultProblem(Scheduled{Name: name}), "instead")
+		require.ErrorContains(t, Schedule{}.faultProblem(Scheduled{Name: name}), name)
+		require.ErrorContains(t, FaultOnlyIn("its owner", name), "instead")
 		require.NoError(t, Schedule{OneSender: true}.faultProblem(Scheduled{Name: counterpart}))
 	}
 }

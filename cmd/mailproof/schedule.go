@@ -5,12 +5,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"mailproof/apptest"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -32,9 +35,19 @@ func (f chaosFlags) runSchedule(cmd *cobra.Command, binary string) error {
 	return runSchedule(cmd, binary, flags, f.provider)
 }
 
+// loadSchedule reads the schedule of a file. If that names a fault for applications, the error says so.
+func loadSchedule(file string) (scenarios.Schedule, error) {
+	schedule, err := scenarios.LoadSchedule(file)
+	unknown, isUnknown := errors.AsType[scenarios.UnknownFaultError](err)
+	if isUnknown && slices.ContainsFunc(apptest.Faults(), func(f apptest.Fault) bool { return f.Name == unknown.Name }) {
+		err = fmt.Errorf("schedule %s: %w", file, scenarios.FaultOnlyIn(`"mailproof test"`, unknown.Name))
+	}
+	return schedule, err
+}
+
 // runSchedule runs the schedule of a file, for chaos and search. servers is the value of --provider.
 func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers string) error {
-	schedule, err := scenarios.LoadSchedule(f.schedule)
+	schedule, err := loadSchedule(f.schedule)
 	if err != nil {
 		return usage(err)
 	}

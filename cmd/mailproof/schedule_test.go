@@ -3,13 +3,16 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest"
 	"mailproof/scenarios"
 )
 
@@ -46,6 +49,25 @@ func TestChaosRefusesFlagsThatAScheduleWouldIgnore(t *testing.T) {
 	code, out := exitOf(t, "chaos", "--schedule", "mine.json", "--all")
 	require.Equal(t, 64, code)
 	require.Contains(t, out, "leave out --all")
+}
+
+func TestAScheduleWithAFaultForApplicationsIsRefusedWithItsOwner(t *testing.T) {
+	t.Parallel()
+	load := func(fault string) error {
+		file := filepath.Join(t.TempDir(), "mine.json")
+		schedule := fmt.Sprintf(`{"variant": "at-least-once", "customers": {"count": 8, "per_second": 8}, "faults": [{"name": %q}]}`, fault)
+		require.NoError(t, os.WriteFile(file, []byte(schedule), 0o600))
+		_, err := loadSchedule(file)
+		return err
+	}
+	for _, f := range apptest.Faults() {
+		if !slices.Contains(scenarios.ScheduledFaults(false), f.Name) {
+			require.ErrorContains(t, load(f.Name), "mine.json: a schedule cannot use the fault "+f.Name)
+		}
+	}
+	require.ErrorContains(t, load("replies-lost"), `only in "mailproof test"; use "reply-lost" instead`)
+	require.ErrorContains(t, load("killed-at-random"), `only in "mailproof test"; use "mail-service-killed" instead`)
+	require.ErrorContains(t, load("reply-lots"), `no fault is called "reply-lots"`)
 }
 
 func TestTheWholeFloodsResultIsPrintedAtOnce(t *testing.T) {
