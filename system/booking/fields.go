@@ -26,7 +26,7 @@ func (r *Request) readChannel(fields map[string]json.RawMessage) (ignored []stri
 		delete(fields, "channel")
 	}
 	if r.Phone != "" && !goesBy(r.canonical().Channels, contract.SMS) {
-		return jsonfields.Ignored[Request](fields, "phone")
+		return jsonfields.IgnoredFields[Request](fields, "phone")
 	}
-	return jsonfields.Ignored[Request](fields)
+	return jsonfields.IgnoredFields[Request](fields)
 }

@@ -91,7 +91,7 @@ func (s *Service) servePlace(w http.ResponseWriter, r *http.Request) {
 	s.answer(w, struct {
 		Order
 		Ignored []string `json:"ignored,omitempty"`
-	}{o, jsonfields.Ignored[request](fields, "phone")}, err)
+	}{o, jsonfields.IgnoredFields[request](fields, "phone")}, err)
 }
 
 func (s *Service) answer(w http.ResponseWriter, body any, err error) {

@@ -52,7 +52,7 @@ func (s *Service) listen(ctx context.Context) {
 func (s *Service) applySettings(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
 	defer cancel()
-	return pgsettings.Apply(ctx, conn.PgConn())
+	return pgsettings.ApplyRequired(ctx, conn.PgConn())
 }
 
 // subscribe fails on a server that only reads: after a switchover, no notification comes there. It may be repeated.
@@ -62,7 +62,7 @@ func (s *Service) subscribe(ctx context.Context, conn *pgx.Conn) error {
 	if _, err := conn.Exec(ctx, "LISTEN "+channel); err != nil {
 		return err
 	}
-	return readonly.Check(ctx, conn.PgConn())
+	return readonly.CheckWritable(ctx, conn.PgConn())
 }
 
 // awaitNotification wakes the workers at the next notification. If none comes in time, it tests the server.

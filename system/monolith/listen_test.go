@@ -19,7 +19,7 @@ func TestTheListenerLeavesAServerThatHasBecomeReadOnly(t *testing.T) {
 	require.NoError(t, s.awaitNotification(t.Context(), conn, time.Millisecond), "silence alone is no failure")
 	_, err = conn.Exec(t.Context(), "SET default_transaction_read_only = on")
 	require.NoError(t, err)
-	require.ErrorIs(t, s.awaitNotification(t.Context(), conn, time.Millisecond), readonly.Err)
+	require.ErrorIs(t, s.awaitNotification(t.Context(), conn, time.Millisecond), readonly.ErrReadOnly)
 }
 
 func TestAPollFindsTheEmailOfALongTransaction(t *testing.T) {

@@ -52,7 +52,7 @@ func TestEraseReachesTheOrders(t *testing.T) {
 			require.Zero(t, one[int](s, `SELECT count(*) FROM suppressions`))
 			report, err := o.Erase(ctx, ann, dryRun)
 			require.NoError(t, err)
-			require.Equal(t, erase.Report{Messages: 1, Orders: 1, DryRun: dryRun}, report)
+			require.Equal(t, erase.EraseReport{Messages: 1, Orders: 1, DryRun: dryRun}, report)
 			story, err := o.Trace(ctx, "ann")
 			require.NoError(t, err)
 			require.Equal(t, !dryRun, story.Mails[0].Erased)

@@ -82,12 +82,12 @@ func (o Operator) Trace(ctx context.Context, asked string) (trace.Report, error)
 }
 
 // Erase removes one person's data from the emails and the orders.
-func (o Operator) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.Report, error) {
-	return erase.Run(ctx, o.s.pool, o.s.emails, p, erase.Options{DryRun: dryRun, Monolith: true})
+func (o Operator) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.EraseReport, error) {
+	return erase.Erase(ctx, o.s.pool, o.s.emails, p, erase.EraseOptions{DryRun: dryRun, Monolith: true})
 }
 
 // Purge deletes the content of discarded emails whose retention is over.
-func (o Operator) Purge(ctx context.Context, dryRun bool) (retention.Report, error) {
+func (o Operator) Purge(ctx context.Context, dryRun bool) (retention.PurgeReport, error) {
 	return o.s.purger().All(ctx, dryRun)
 }
 

@@ -42,7 +42,7 @@ func TestDiscardedEmailLosesItsContentAfterTheRetention(t *testing.T) {
 		require.ErrorContains(t, err, "content was deleted")
 	}
 	_, err = dead.SendAgain(t.Context(), asked)
-	require.ErrorContains(t, err, retention.Reason+": request it again under a new key")
+	require.ErrorContains(t, err, retention.PurgeReason+": request it again under a new key")
 	asked.Key = "request:undecided"
 	_, err = dead.SendAgain(t.Context(), asked)
 	require.ErrorContains(t, err, "replay it")
@@ -96,13 +96,13 @@ func TestPurgeTakesOnlyWhatIsDecidedAndDue(t *testing.T) {
 	}
 	report, err := purger.All(ctx, true)
 	require.NoError(t, err)
-	require.Equal(t, retention.Report{Messages: 3, ParkedEvents: 2, Later: 2, DryRun: true}, report)
+	require.Equal(t, retention.PurgeReport{Messages: 3, ParkedEvents: 2, Later: 2, DryRun: true}, report)
 	require.NoError(t, purger.Round(ctx))
 	require.Equal(t, "earlier=5 open=5 replayed=2 twice=2 young=5", secrets())
 
 	report, err = purger.All(ctx, false)
 	require.NoError(t, err)
-	require.Equal(t, retention.Report{Messages: 1, ParkedEvents: 1, Later: 2}, report)
+	require.Equal(t, retention.PurgeReport{Messages: 1, ParkedEvents: 1, Later: 2}, report)
 	ok(s.emails.DeleteFinished(ctx, 0, 10)) // the first sending of "twice", which kept the file
 	require.Equal(t, "open=5 replayed=2 young=5", secrets())
 
@@ -111,5 +111,5 @@ func TestPurgeTakesOnlyWhatIsDecidedAndDue(t *testing.T) {
 	})
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs([]string{"replay", "2"})
-	require.ErrorContains(t, cmd.Execute(), retention.Reason)
+	require.ErrorContains(t, cmd.Execute(), retention.PurgeReason)
 }

@@ -275,7 +275,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	if err := waitForSchema(ctx, s.pool, s.retry); err != nil {
 		return stopped(ctx, err)
 	}
-	checkSettings := func(ctx context.Context) error { return pgsettings.Warn(ctx, s.pool, s.log) }
+	checkSettings := func(ctx context.Context) error { return pgsettings.WarnOfMissing(ctx, s.pool, s.log) }
 	if err := s.retry.Do(ctx, "check the settings of Postgres", nil, checkSettings); err != nil {
 		return stopped(ctx, err)
 	}
@@ -580,7 +580,7 @@ func (s *service) addLane(l laneSpec) error {
 }
 
 // sweeperStore implements the sweeper's Store.
-type sweeperStore struct{ expiry.Store }
+type sweeperStore struct{ expiry.Postgres }
 
 func (s *service) sweeper() *sweeper.Sweeper {
 	swept := []sweeper.Lane{
@@ -591,7 +591,7 @@ func (s *service) sweeper() *sweeper.Sweeper {
 		swept = append(swept, sweeper.Lane{Type: t, Prefetch: s.cfg.TicketPrefetch})
 	}
 	return sweeper.New(sweeper.Config{
-		Store: sweeperStore{expiry.Store{Store: s.store, Pool: s.pool, Raiser: s.alerts}}, Messages: s.messages, Dead: s.dead, Alerts: s.alerts, Depth: s.depth, Metrics: s.metrics, Log: s.log,
+		Store: sweeperStore{expiry.Postgres{Store: s.store, Pool: s.pool, Raiser: s.alerts}}, Messages: s.messages, Dead: s.dead, Alerts: s.alerts, Depth: s.depth, Metrics: s.metrics, Log: s.log,
 		Grace: s.cfg.SweeperGrace, Batch: s.cfg.SweeperBatch, Rate: s.cfg.SweeperRate,
 		Retention: s.cfg.Retention, Lanes: swept, Timeout: s.cfg.StatementTimeout,
 		// Two confirm timeouts leave time to repeat a publish once.

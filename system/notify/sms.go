@@ -63,7 +63,7 @@ func (s *service) smsCaps() sms.Caps {
 
 // DeleteFinished also deletes the SMS that a cap refused, as far as the limit leaves room.
 func (n sweeperStore) DeleteFinished(ctx context.Context, keep time.Duration, limit int) (int64, error) {
-	finished, err := n.Store.DeleteFinished(ctx, keep, limit)
+	finished, err := n.Postgres.DeleteFinished(ctx, keep, limit)
 	if err != nil || finished >= int64(limit) {
 		return finished, err
 	}

@@ -164,7 +164,7 @@ func (s *session) prepare(ctx context.Context, cc *pgconn.Config) error {
 	}
 	pgsession.PreferIndexes(settings)
 	if err == nil {
-		err = pgsettings.Apply(ctx, s.conn.PgConn())
+		err = pgsettings.ApplyRequired(ctx, s.conn.PgConn())
 	}
 	if err == nil {
 		err = pgsession.Set(ctx, s.conn.PgConn(), settings)
@@ -222,7 +222,7 @@ func (s *session) unpublished(ctx context.Context, without []string) ([]row, err
 		if err != nil {
 			return err
 		}
-		return readonly.Check(ctx, s.conn.PgConn()) // the old primary gets no events, so no write would fail
+		return readonly.CheckWritable(ctx, s.conn.PgConn()) // the old primary gets no events, so no write would fail
 	})
 	return rows, err
 }

@@ -25,8 +25,8 @@ func (s Settings) readsList() bool {
 	return s.ProviderLogURL == "" && s.OverResend() && s.ResendList == "on"
 }
 
-func (p Process) listState() providerlist.Store {
-	return providerlist.Store{DB: p.Pool, Timeout: p.StatementTimeout}
+func (p Process) listState() providerlist.ListState {
+	return providerlist.ListState{DB: p.Pool, Timeout: p.StatementTimeout}
 }
 
 // providerLog is where the provider says which emails it has, or nil. done closes its connections.

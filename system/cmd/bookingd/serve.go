@@ -79,8 +79,8 @@ func serve(ctx context.Context, cfg config, log *slog.Logger) error {
 		}, reg)
 		g.Go(func() error { return mails.Run(ctx) })
 		g.Go(func() error { mails.WatchLag(ctx); return nil })
-		outcomesConfig := outcomes.Config{Pool: pool, Timeout: cfg.StatementTimeout, Retention: cfg.OutboxRetention, Log: log}
-		tickets := outcomes.NewWatch(outcomesConfig, reg)
+		outcomesConfig := outcomes.OutcomesConfig{Pool: pool, Timeout: cfg.StatementTimeout, Retention: cfg.OutboxRetention, Log: log}
+		tickets := outcomes.NewOutcomeWatch(outcomesConfig, reg)
 		g.Go(func() error { tickets.Run(ctx); return nil })
 		g.Go(func() error { outcomes.NewRepeater(outcomesConfig).Run(ctx); return nil })
 	}
@@ -162,7 +162,7 @@ func thenCheckSettings(ready func(context.Context) error, pool *pgxpool.Pool, lo
 		}
 		ctx, cancel := context.WithTimeout(ctx, readinessLog)
 		defer cancel()
-		return pgsettings.Warn(ctx, pool, log)
+		return pgsettings.WarnOfMissing(ctx, pool, log)
 	}
 }
 

@@ -49,8 +49,8 @@ func mailCommands(out io.Writer) []*cobra.Command {
 	}.Commands()
 }
 
-func (s rowStore) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.Report, error) {
-	return erase.Run(ctx, s.pool, s.Store, p, erase.Options{DryRun: dryRun})
+func (s rowStore) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.EraseReport, error) {
+	return erase.Erase(ctx, s.pool, s.Store, p, erase.EraseOptions{DryRun: dryRun})
 }
 
 func withPurger(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, mailcmd.Purge) error) error {

@@ -18,17 +18,17 @@ import (
 	"mailproof/system/delivery/alerts"
 )
 
-// Reason replaces the errors about a purged email or event, which may quote its content. It is
-// stored, and [Done] compares it: do not reword it.
-const Reason = "its content was deleted after the retention"
+// PurgeReason replaces the errors about a purged email or event, which may quote its content. It is
+// stored, and [IsPurged] compares it: do not reword it.
+const PurgeReason = "its content was deleted after the retention"
 
-// Done reports whether an email was purged.
-func Done(r delivery.Row) bool {
-	return r.Recipient == "" && r.LastError != nil && *r.LastError == Reason
+// IsPurged reports whether an email was purged.
+func IsPurged(r delivery.Row) bool {
+	return r.Recipient == "" && r.LastError != nil && *r.LastError == PurgeReason
 }
 
-// Schedule must run in the transaction that discards this version of the row.
-func Schedule(ctx context.Context, tx pgx.Tx, r delivery.Row) error {
+// SchedulePurge must run in the transaction that discards this version of the row.
+func SchedulePurge(ctx context.Context, tx pgx.Tx, r delivery.Row) error {
 	_, err := tx.Exec(ctx, sqlSchedule, r.ID, r.Version)
 	return err
 }
@@ -41,8 +41,8 @@ type Purger struct {
 	Parked    bool          // the database has parked events
 }
 
-// Report counts what was purged.
-type Report struct {
+// PurgeReport counts what was purged.
+type PurgeReport struct {
 	Messages     int `json:"messages"`
 	ParkedEvents int `json:"parked_events"`
 	// Later are those whose retention is not over: the service purges them then.
@@ -50,7 +50,7 @@ type Report struct {
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-const batch = 50 // an email may have 12 MB
+const purgeBatch = 50 // an email may have 12 MB
 
 // Round purges what is scheduled and due.
 func (p Purger) Round(ctx context.Context) error {
@@ -68,8 +68,8 @@ func (p Purger) Round(ctx context.Context) error {
 }
 
 // All also schedules what earlier releases decided, and then does a round.
-func (p Purger) All(ctx context.Context, dryRun bool) (Report, error) {
-	r := Report{DryRun: dryRun}
+func (p Purger) All(ctx context.Context, dryRun bool) (PurgeReport, error) {
+	r := PurgeReport{DryRun: dryRun}
 	adopt := func(sql string, due *int) error {
 		later := 0
 		err := p.DB.QueryRow(ctx, sql, p.Retention, dryRun).Scan(due, &later)
@@ -87,7 +87,7 @@ func (p Purger) All(ctx context.Context, dryRun bool) (Report, error) {
 }
 
 func (p Purger) batches(ctx context.Context, one func(context.Context, pgx.Tx) (int, error)) error {
-	for taken := batch; taken == batch; {
+	for taken := purgeBatch; taken == purgeBatch; {
 		ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 		err := pgx.BeginFunc(ctx, p.DB, func(tx pgx.Tx) (err error) {
 			taken, err = one(ctx, tx)
@@ -104,20 +104,20 @@ func (p Purger) batches(ctx context.Context, one func(context.Context, pgx.Tx) (
 func (p Purger) mails(ctx context.Context, tx pgx.Tx) (taken int, err error) {
 	var ids []uuid.UUID
 	var keys []string
-	if err = tx.QueryRow(ctx, sqlRows, p.Retention, batch).Scan(&taken, &ids, &keys); err == nil && len(ids) > 0 {
+	if err = tx.QueryRow(ctx, sqlRows, p.Retention, purgeBatch).Scan(&taken, &ids, &keys); err == nil && len(ids) > 0 {
 		_, err = tx.Exec(ctx, sqlOtherTables, ids, keys, alerts.Kinds())
 	}
 	return taken, err
 }
 
 func (p Purger) events(ctx context.Context, tx pgx.Tx) (taken int, err error) {
-	err = tx.QueryRow(ctx, sqlEvents, p.Retention, batch, string(alerts.EventParked)).Scan(&taken)
+	err = tx.QueryRow(ctx, sqlEvents, p.Retention, purgeBatch, string(alerts.EventParked)).Scan(&taken)
 	return taken, err
 }
 
 func (p Purger) deleting(sql string) func(context.Context, pgx.Tx) (int, error) {
 	return func(ctx context.Context, tx pgx.Tx) (int, error) {
-		deleted, err := tx.Exec(ctx, sql, p.Retention, batch)
+		deleted, err := tx.Exec(ctx, sql, p.Retention, purgeBatch)
 		return int(deleted.RowsAffected()), err
 	}
 }

@@ -13,7 +13,7 @@ WITH due AS (
     SELECT ctid FROM discarded_mails WHERE discarded_at` + isDue + ` ORDER BY discarded_at LIMIT $2 FOR UPDATE SKIP LOCKED))
   RETURNING notification_id, row_version
 ), purged AS (
-  UPDATE notifications n SET recipient = '', payload = '{}', last_error = '` + Reason + `'
+  UPDATE notifications n SET recipient = '', payload = '{}', last_error = '` + PurgeReason + `'
   FROM due WHERE n.id = due.notification_id AND (n.version = due.row_version OR n.status = 'CANCELLED' OR n.discarded_at IS NOT NULL)
   RETURNING n.id, n.dedupe_key
 )
@@ -27,7 +27,7 @@ WITH mails AS (
 ), reports AS (
   UPDATE provider_reports SET reason = '' WHERE notification_id = ANY($1::uuid[])
 ), alerted AS (
-  UPDATE alerts SET details = '` + Reason + `' WHERE kind = ANY($3::text[]) AND dedupe_key = ANY($2::text[])
+  UPDATE alerts SET details = '` + PurgeReason + `' WHERE kind = ANY($3::text[]) AND dedupe_key = ANY($2::text[])
 )
 DELETE FROM notification_attachments a
 WHERE a.dedupe_key = ANY(ARRAY(SELECT split_part(k, ':resend:', 1) FROM unnest($2::text[]) AS k)) AND NOT EXISTS (
@@ -38,11 +38,11 @@ WHERE a.dedupe_key = ANY(ARRAY(SELECT split_part(k, ':resend:', 1) FROM unnest($
 
 	sqlEvents = `-- purge_events
 WITH purged AS (
-  UPDATE parked_events SET body = '', reason = '` + Reason + `', content = 'deleted' WHERE id = ANY(ARRAY(
+  UPDATE parked_events SET body = '', reason = '` + PurgeReason + `', content = 'deleted' WHERE id = ANY(ARRAY(
     SELECT id FROM parked_events WHERE content = 'expires' AND decided_at` + isDue + ` ORDER BY decided_at LIMIT $2 FOR UPDATE SKIP LOCKED))
   RETURNING concat_ws('/', topic, partition, "offset") AS subject, body_digest
 ), alerted AS (
-  UPDATE alerts a SET details = '` + Reason + `'
+  UPDATE alerts a SET details = '` + PurgeReason + `'
   FROM purged p WHERE a.kind = $3 AND a.dedupe_key = p.subject AND a.incident = p.body_digest
 )
 SELECT count(*) FROM purged`
@@ -65,7 +65,7 @@ SELECT count(*) FILTER (WHERE at` + isDue + `), count(*) FILTER (WHERE NOT at` +
 WITH kept AS (
   SELECT n.id, n.version, a.at FROM dlq_audit a JOIN notifications n
     ON n.id = a.notification_id AND (n.version = a.row_version OR a.at >= n.discarded_at)
-  WHERE a.action = 'discard' AND n.last_error IS DISTINCT FROM '` + Reason + `'
+  WHERE a.action = 'discard' AND n.last_error IS DISTINCT FROM '` + PurgeReason + `'
 ), scheduled AS (
   INSERT INTO discarded_mails (notification_id, row_version, discarded_at) SELECT * FROM kept WHERE NOT $2 ON CONFLICT DO NOTHING
 )` + countKept

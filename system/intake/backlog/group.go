@@ -58,10 +58,10 @@ func (g Group) connect() (brokerOffsets, error) {
 	if err != nil {
 		return brokerOffsets{}, fmt.Errorf("kafka client: %w", err)
 	}
-	return brokerOffsets{groupoffsets.Reader{Client: client, Group: g.Name, Topic: g.Topic}}, nil
+	return brokerOffsets{groupoffsets.GroupReader{Client: client, Group: g.Name, Topic: g.Topic}}, nil
 }
 
-type brokerOffsets struct{ groupoffsets.Reader }
+type brokerOffsets struct{ groupoffsets.GroupReader }
 
 // close returns at once, because no email must wait for it.
 func (o brokerOffsets) close() { go o.Client.Close() }

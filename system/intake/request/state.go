@@ -112,7 +112,7 @@ func (s *Service) sendingOf(ctx context.Context, got delivery.Requested) (sendin
 	out := sending{
 		DedupeKey: r.DedupeKey, Status: r.Status, ProviderID: r.ProviderMsgID, LastError: r.LastError,
 		CreatedAt: r.CreatedAt.UTC(), ChangedAt: r.ChangedAt.UTC(), SentAt: inUTC(r.SentAt),
-		Discarded: r.Status == delivery.Unknown && r.DiscardedAt != nil, Deleted: got.Deleted || retention.Done(r),
+		Discarded: r.Status == delivery.Unknown && r.DiscardedAt != nil, Deleted: got.Deleted || retention.IsPurged(r),
 	}
 	if !got.Deleted {
 		out.Attempts = &r.Attempts

@@ -10,32 +10,32 @@ import (
 	"golang.org/x/net/html"
 )
 
-// idPattern needs no escaping in a header, a URL, HTML or CSS. Resend takes fewer than 128 characters.
-const idPattern = `[A-Za-z0-9][A-Za-z0-9._@-]{0,126}`
+// contentIDPattern needs no escaping in a header, a URL, HTML or CSS. Resend takes fewer than 128 characters.
+const contentIDPattern = `[A-Za-z0-9][A-Za-z0-9._@-]{0,126}`
 
 var (
-	validID  = regexp.MustCompile(`^` + idPattern + `$`)
-	validURL = regexp.MustCompile(`^(?i:cid):` + idPattern + `$`)
+	contentID = regexp.MustCompile(`^` + contentIDPattern + `$`)
+	cidURL    = regexp.MustCompile(`^(?i:cid):` + contentIDPattern + `$`)
 
-	inURL    = regexp.MustCompile(`(?is)^\s*cid:(.*?)\s*$`)
-	inCSS    = regexp.MustCompile(`(?i)url\(\s*["']?\s*cid:([^\s"')]*)`)
-	inSrcset = regexp.MustCompile(`(?i)(?:^|,)\s*cid:([^\s,]*)`)
+	cidInURL    = regexp.MustCompile(`(?is)^\s*cid:(.*?)\s*$`)
+	cidInCSS    = regexp.MustCompile(`(?i)url\(\s*["']?\s*cid:([^\s"')]*)`)
+	cidInSrcset = regexp.MustCompile(`(?i)(?:^|,)\s*cid:([^\s,]*)`)
 
-	conditional = regexp.MustCompile(`(?i)<!--\[if`)
+	conditionalComment = regexp.MustCompile(`(?i)<!--\[if`)
 
-	byAttribute = map[string]*regexp.Regexp{
-		"src": inURL, "href": inURL, "xlink:href": inURL, "background": inURL, "poster": inURL, "style": inCSS, "srcset": inSrcset,
+	cidByAttribute = map[string]*regexp.Regexp{
+		"src": cidInURL, "href": cidInURL, "xlink:href": cidInURL, "background": cidInURL, "poster": cidInURL, "style": cidInCSS, "srcset": cidInSrcset,
 	}
 )
 
-// ValidID reports whether an image may have this Content-ID.
-func ValidID(id string) bool { return validID.MatchString(id) }
+// IsContentID reports whether an image may have this Content-ID.
+func IsContentID(id string) bool { return contentID.MatchString(id) }
 
-// ValidURL reports whether s is "cid:" and a valid id.
-func ValidURL(s string) bool { return validURL.MatchString(s) }
+// IsCIDURL reports whether s is "cid:" and a valid id.
+func IsCIDURL(s string) bool { return cidURL.MatchString(s) }
 
-// Referenced returns the ids in the cid: URLs of a document, sorted. A "cid:" in its text is no URL.
-func Referenced(markup string) (ids []string) {
+// ReferencedIDs returns the ids in the cid: URLs of a document, sorted. A "cid:" in its text is no URL.
+func ReferencedIDs(markup string) (ids []string) {
 	if !strings.Contains(strings.ToLower(markup), "cid:") {
 		return nil
 	}
@@ -49,15 +49,15 @@ func Referenced(markup string) (ids []string) {
 		}
 	}
 	// A rendered template has no comments but Outlook's conditional ones, whose content is HTML.
-	z := html.NewTokenizer(strings.NewReader(conditional.ReplaceAllString(markup, "<![if")))
+	z := html.NewTokenizer(strings.NewReader(conditionalComment.ReplaceAllString(markup, "<![if")))
 	for inStyle := false; z.Next() != html.ErrorToken; {
 		token := z.Token()
 		if inStyle && token.Type == html.TextToken {
-			add(inCSS, token.Data)
+			add(cidInCSS, token.Data)
 		}
 		inStyle = token.Type == html.StartTagToken && token.Data == "style"
 		for _, a := range token.Attr {
-			if pattern := byAttribute[a.Key]; pattern != nil {
+			if pattern := cidByAttribute[a.Key]; pattern != nil {
 				add(pattern, a.Val)
 			}
 		}

@@ -16,8 +16,8 @@ import (
 	"mailproof/system/delivery"
 )
 
-// Report counts what was erased.
-type Report struct {
+// EraseReport counts what was erased.
+type EraseReport struct {
 	Messages int `json:"messages"`
 	// Cancelled of the person's messages were not finished.
 	Cancelled int `json:"cancelled"`
@@ -33,8 +33,8 @@ type Report struct {
 	DryRun          bool `json:"dry_run,omitempty"`
 }
 
-// Options of a run.
-type Options struct {
+// EraseOptions of a run.
+type EraseOptions struct {
 	// DryRun counts what would be erased, and changes nothing.
 	DryRun bool
 	// Monolith is set for the database of monolithd, which has orders and no parked events.
@@ -43,36 +43,36 @@ type Options struct {
 
 var errRollBack = errors.New("a dry run")
 
-const page = 5000
+const erasePage = 5000
 
-// Run may be repeated. It reads outside the transaction that writes, so it locks only the person's rows.
-func Run(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o Options) (Report, error) {
+// Erase may be repeated. It reads outside the transaction that writes, so it locks only the person's rows.
+func Erase(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o EraseOptions) (EraseReport, error) {
 	// First, so that a campaign that is being accepted does not store the address again.
 	if !o.DryRun {
 		if _, err := store.Suppress(ctx, delivery.ReasonErased, p.emails...); err != nil {
-			return Report{}, err
+			return EraseReport{}, err
 		}
 	}
-	found, err := find(ctx, db, store, p, o)
+	found, err := findTraces(ctx, db, store, p, o)
 	if err != nil {
-		return Report{}, err
+		return EraseReport{}, err
 	}
-	r := Report{KeysWithAddress: found.keysWithAddress, DryRun: o.DryRun}
-	own := step{parkedEvents.erase, found.parked, &r.ParkedEvents}
+	r := EraseReport{KeysWithAddress: found.keysWithAddress, DryRun: o.DryRun}
+	own := eraseStep{parkedTable.erase, found.parked, &r.ParkedEvents}
 	if o.Monolith {
-		own = step{orders.erase, found.orders, &r.Orders}
+		own = eraseStep{ordersTable.erase, found.orders, &r.Orders}
 	}
 	err = pgx.BeginFunc(ctx, db, func(tx pgx.Tx) (err error) {
 		if r.Cancelled, r.Messages, err = store.On(tx).Erase(ctx, found.ids); err != nil {
 			return err
 		}
 		r.BeingSent = len(found.ids) - r.Messages
-		for _, step := range []step{
+		for _, step := range []eraseStep{
 			{eraseSuppressions, p.hashes(), new(int)},
 			{eraseReports, found.ids, &r.ProviderReports},
 			own,
-			{alerts.erase, found.alerts, &r.Alerts},
-			{audit.erase, found.audit, &r.AuditEntries},
+			{alertsTable.erase, found.alerts, &r.Alerts},
+			{auditTable.erase, found.audit, &r.AuditEntries},
 		} {
 			tag, err := tx.Exec(ctx, step.sql, step.ids)
 			if err != nil {
@@ -86,13 +86,13 @@ func Run(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person,
 		return nil
 	})
 	if err != nil && !errors.Is(err, errRollBack) {
-		return Report{}, fmt.Errorf("nothing is erased yet, repeat the command: %w", err)
+		return EraseReport{}, fmt.Errorf("nothing is erased yet, repeat the command: %w", err)
 	}
 	return r, nil
 }
 
-// step is one statement, and where its count goes.
-type step struct {
+// eraseStep is one statement, and where its count goes.
+type eraseStep struct {
 	sql   string
 	ids   any
 	count *int
@@ -106,10 +106,10 @@ type traces struct {
 	orders                []string
 }
 
-func find(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o Options) (t traces, err error) {
+func findTraces(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o EraseOptions) (t traces, err error) {
 	keys := map[string]bool{}
 	for after := uuid.Nil; ; {
-		rows, err := store.Recipients(ctx, after, page)
+		rows, err := store.Recipients(ctx, after, erasePage)
 		if err != nil {
 			return t, err
 		}
@@ -122,22 +122,22 @@ func find(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person
 				t.keysWithAddress++
 			}
 		}
-		if len(rows) < page {
+		if len(rows) < erasePage {
 			break
 		}
 	}
 	about := func(key, text string) bool { return keys[key] || p.namedIn(text) }
 	if o.Monolith {
-		t.orders, err = orders.find(ctx, db, func(_, recipient string) bool { return p.is(recipient) })
+		t.orders, err = ordersTable.find(ctx, db, func(_, recipient string) bool { return p.is(recipient) })
 	} else {
-		t.parked, err = parkedEvents.find(ctx, db, about)
+		t.parked, err = parkedTable.find(ctx, db, about)
 	}
 	if err != nil {
 		return t, err
 	}
-	if t.alerts, err = alerts.find(ctx, db, about); err != nil {
+	if t.alerts, err = alertsTable.find(ctx, db, about); err != nil {
 		return t, err
 	}
-	t.audit, err = audit.find(ctx, db, about)
+	t.audit, err = auditTable.find(ctx, db, about)
 	return t, err
 }

@@ -28,7 +28,7 @@ type table[ID any] struct {
 var (
 	// The digest of the body stays, so that the same record is not parked again. An open event stays
 	// open: a discarded cancellation would release the emails of its booking.
-	parkedEvents = table[int64]{
+	parkedTable = table[int64]{
 		name: "parked_events", limit: 100, // a body may have a megabyte
 		read: `-- erase_read_parked
 SELECT id, '', coalesce(record_key, '') || ' '::bytea || coalesce(body, '') || convert_to(concat_ws(' ', '', reason, why), 'UTF8')
@@ -39,24 +39,24 @@ WHERE id = ANY($1::bigint[])`,
 	}
 
 	// The id and the status stay, so that a repeat of the order sends nothing.
-	orders = table[string]{
-		name: "orders", limit: page,
+	ordersTable = table[string]{
+		name: "orders", limit: erasePage,
 		read: `-- erase_read_orders
 SELECT id, '', convert_to(coalesce(details->>'recipient', ''), 'UTF8') FROM orders WHERE id > $1 ORDER BY id LIMIT $2`,
 		erase: `-- erase_orders
 UPDATE orders SET details = '{}', changed_at = now() WHERE id = ANY($1::text[])`,
 	}
 
-	alerts = table[int64]{
-		name: "alerts", limit: page,
+	alertsTable = table[int64]{
+		name: "alerts", limit: erasePage,
 		read: `-- erase_read_alerts
 SELECT id, dedupe_key, convert_to(details, 'UTF8') FROM alerts WHERE id > $1 ORDER BY id LIMIT $2`,
 		erase: `-- erase_alerts
 UPDATE alerts SET details = 'erased' WHERE id = ANY($1::bigint[])`,
 	}
 
-	audit = table[int64]{
-		name: "dlq_audit", limit: page,
+	auditTable = table[int64]{
+		name: "dlq_audit", limit: erasePage,
 		read: `-- erase_read_audit
 SELECT id, dedupe_key, convert_to(reason, 'UTF8') FROM dlq_audit WHERE id > $1 ORDER BY id LIMIT $2`,
 		erase: `-- erase_audit

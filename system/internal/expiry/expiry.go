@@ -14,15 +14,15 @@ import (
 	"mailproof/system/sending/sweeper"
 )
 
-// Store implements [sweeper.Store].
-type Store struct {
+// Postgres implements [sweeper.Store].
+type Postgres struct {
 	*delivery.Store
 	Pool   *pgxpool.Pool
 	Raiser *alerts.Raiser
 }
 
 // Expire ends rows and raises their alerts, both or neither.
-func (s Store) Expire(ctx context.Context, limit int) (rows []delivery.Row, err error) {
+func (s Postgres) Expire(ctx context.Context, limit int) (rows []delivery.Row, err error) {
 	var announceAlerts func()
 	err = pgx.BeginFunc(ctx, s.Pool, func(tx pgx.Tx) error {
 		inside := s.On(tx)

@@ -28,7 +28,7 @@ const (
 //
 // A group commits only what it has received. It stays before the records of an aborted transaction until it gets the
 // transaction's marker, and the marker may be behind another transaction that is still open.
-func (r Reader) SkipAborted(ctx context.Context, partition int32, next int64) (int64, error) {
+func (r GroupReader) SkipAborted(ctx context.Context, partition int32, next int64) (int64, error) {
 	topic, err := r.describe(ctx)
 	if err != nil {
 		return 0, err
@@ -46,7 +46,7 @@ func (r Reader) SkipAborted(ctx context.Context, partition int32, next int64) (i
 	}
 }
 
-func (r Reader) fetch(ctx context.Context, topic description, partition int32, offset int64, isolation int8) (kmsg.FetchResponseTopicPartition, error) {
+func (r GroupReader) fetch(ctx context.Context, topic description, partition int32, offset int64, isolation int8) (kmsg.FetchResponseTopicPartition, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition = partition
 	p.CurrentLeaderEpoch = topic.leaders[partition].epoch

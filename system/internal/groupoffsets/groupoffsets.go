@@ -53,8 +53,8 @@ type Partition struct {
 // Next returns the offset at which the group goes on reading.
 func (p Partition) Next() int64 { return max(p.Start, p.Committed) }
 
-// Reader reads the offsets of one group in one topic.
-type Reader struct {
+// GroupReader reads the offsets of one group in one topic.
+type GroupReader struct {
 	Client       *kgo.Client
 	Group, Topic string
 	// Stable lets a partition end where its first open transaction begins. Otherwise it ends at its high watermark.
@@ -62,7 +62,7 @@ type Reader struct {
 }
 
 // Partitions returns the partitions in order. It reads the commits before the ends, and waits up to 15 s for a leader.
-func (r Reader) Partitions(ctx context.Context) ([]Partition, error) {
+func (r GroupReader) Partitions(ctx context.Context) ([]Partition, error) {
 	commits, err := r.Committed(ctx)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (r Reader) Partitions(ctx context.Context) ([]Partition, error) {
 }
 
 // Ends returns the end of each partition. It waits up to 15 s for a leader.
-func (r Reader) Ends(ctx context.Context) (map[int32]int64, error) {
+func (r GroupReader) Ends(ctx context.Context) (map[int32]int64, error) {
 	offsets, err := r.list(ctx, latest)
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (r Reader) Ends(ctx context.Context) (map[int32]int64, error) {
 }
 
 // Committed returns the group's offsets. It leaves out the partitions without a commit.
-func (r Reader) Committed(ctx context.Context) (map[int32]int64, error) {
+func (r GroupReader) Committed(ctx context.Context) (map[int32]int64, error) {
 	commits, err := kadm.NewClient(r.Client).FetchOffsets(ctx, r.Group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("committed offsets of group %s: %w", r.Group, err)
@@ -112,7 +112,7 @@ func (r Reader) Committed(ctx context.Context) (map[int32]int64, error) {
 }
 
 // list returns the offsets of all partitions for each timestamp.
-func (r Reader) list(ctx context.Context, timestamps ...int64) ([]map[int32]int64, error) {
+func (r GroupReader) list(ctx context.Context, timestamps ...int64) ([]map[int32]int64, error) {
 	giveUpAt := time.Now().Add(electionTimeout)
 	for {
 		topic, err := r.describe(ctx)
@@ -129,7 +129,7 @@ func (r Reader) list(ctx context.Context, timestamps ...int64) ([]map[int32]int6
 	}
 }
 
-func (r Reader) listAtLeaders(ctx context.Context, topic description, timestamps []int64) ([]map[int32]int64, error) {
+func (r GroupReader) listAtLeaders(ctx context.Context, topic description, timestamps []int64) ([]map[int32]int64, error) {
 	led := map[int32][]int32{}
 	for partition, leader := range topic.leaders {
 		if leader.broker == noLeader {
@@ -158,7 +158,7 @@ func (r Reader) listAtLeaders(ctx context.Context, topic description, timestamps
 }
 
 // listRequest names the leader's epoch, so that a broker which knows another epoch refuses it.
-func (r Reader) listRequest(topic description, partitions []int32, timestamp int64) *kmsg.ListOffsetsRequest {
+func (r GroupReader) listRequest(topic description, partitions []int32, timestamp int64) *kmsg.ListOffsetsRequest {
 	asked := kmsg.NewListOffsetsRequestTopic()
 	asked.Topic = r.Topic
 	for _, partition := range partitions {

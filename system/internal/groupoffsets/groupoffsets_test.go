@@ -41,11 +41,11 @@ func inCluster(t *testing.T, test func(cluster)) {
 }
 
 // reader knows the address of only one broker at first.
-func (c cluster) reader(seed int) Reader {
+func (c cluster) reader(seed int) GroupReader {
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()[seed]), kgo.Dialer(c.network.DialContext), kgo.DefaultProduceTopic("events"))
 	require.NoError(c.t, err)
 	c.t.Cleanup(client.Close)
-	return Reader{Client: client, Group: "g", Topic: "events"}
+	return GroupReader{Client: client, Group: "g", Topic: "events"}
 }
 
 func (c cluster) produce() {

@@ -27,7 +27,7 @@ type leader struct{ broker, epoch int32 }
 
 // describe returns the newest leaders that any broker or a replica names. A replica that fails is left out, because the
 // death of one broker must not hide the offsets.
-func (r Reader) describe(ctx context.Context) (description, error) {
+func (r GroupReader) describe(ctx context.Context) (description, error) {
 	topic, err := r.describeAt(ctx, r.Client)
 	if err != nil {
 		return description{}, fmt.Errorf("leaders of topic %s: %w", r.Topic, err)
@@ -63,7 +63,7 @@ func (d description) adoptNewer(view description) {
 	}
 }
 
-func (r Reader) describeAt(ctx context.Context, broker kmsg.Requestor) (description, error) {
+func (r GroupReader) describeAt(ctx context.Context, broker kmsg.Requestor) (description, error) {
 	asked := kmsg.NewMetadataRequestTopic()
 	asked.Topic = &r.Topic
 	request := kmsg.NewPtrMetadataRequest()

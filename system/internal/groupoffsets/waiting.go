@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Search looks for an event that a group has yet to read. Lag alone does not show one, because it also counts markers,
+// UnreadSearch looks for an event that a group has yet to read. Lag alone does not show one, because it also counts markers,
 // and the records of open and aborted transactions.
 //
 // It remembers what it has read, so use a new one when the group has committed. The zero value is ready for use.
-type Search struct {
+type UnreadSearch struct {
 	next  int64
 	found bool
 	// open has the producers whose transaction has a record before next, and no marker yet.
@@ -20,7 +20,7 @@ type Search struct {
 
 // Continue reports whether a record outside any transaction, or one of a committed transaction, lies between the group's
 // offset and the end of the partition. It looks behind open transactions too.
-func (s *Search) Continue(ctx context.Context, r Reader, p Partition) (found bool, err error) {
+func (s *UnreadSearch) Continue(ctx context.Context, r GroupReader, p Partition) (found bool, err error) {
 	s.next = max(s.next, p.Next())
 	if s.found || s.next >= p.End {
 		return s.found, nil
@@ -45,7 +45,7 @@ func (s *Search) Continue(ctx context.Context, r Reader, p Partition) (found boo
 	return s.found, nil
 }
 
-func (s *Search) note(batch kmsg.RecordBatch) {
+func (s *UnreadSearch) note(batch kmsg.RecordBatch) {
 	s.next = max(s.next, batch.FirstOffset+int64(batch.LastOffsetDelta)+1)
 	switch {
 	case batch.NumRecords == 0: // compaction can leave a batch empty

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Ignored returns the names that the struct T does not have, and those among unused, sorted.
-func Ignored[T any](fields map[string]json.RawMessage, unused ...string) (ignored []string) {
+// IgnoredFields returns the names that the struct T does not have, and those among unused, sorted.
+func IgnoredFields[T any](fields map[string]json.RawMessage, unused ...string) (ignored []string) {
 	var used []string
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
 		if tag, _, _ := strings.Cut(f.Tag.Get("json"), ","); tag != "" && !slices.Contains(unused, tag) {
@@ -25,9 +25,9 @@ func Ignored[T any](fields map[string]json.RawMessage, unused ...string) (ignore
 	return ignored
 }
 
-// Refused returns the path of the error's field, or "" if the value is in no field. It leaves out the indexes of
+// RefusedField returns the path of the error's field, or "" if the value is in no field. It leaves out the indexes of
 // lists, which Go 1.27 adds.
-func Refused(wrong *json.UnmarshalTypeError) string {
+func RefusedField(wrong *json.UnmarshalTypeError) string {
 	names := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
 		return strings.Trim(name, "0123456789") == ""
 	})

@@ -32,8 +32,8 @@ var (
 	cancellationTypes = []contract.EventType{contract.BookingCancelled}
 )
 
-// cursor follows the events of some types in the outbox. After an error, it goes on where it has stopped.
-type cursor struct {
+// outboxCursor follows the events of some types in the outbox. After an error, it goes on where it has stopped.
+type outboxCursor struct {
 	pool    *pgxpool.Pool
 	timeout time.Duration
 	types   []contract.EventType
@@ -45,12 +45,12 @@ type cursor struct {
 	after int64
 }
 
-func newCursor(pool *pgxpool.Pool, timeout time.Duration, types []contract.EventType) cursor {
-	return cursor{pool: pool, timeout: timeout, types: types, pageSize: pageSize, maxOpen: maxOpen, after: notBegun}
+func newOutboxCursor(pool *pgxpool.Pool, timeout time.Duration, types []contract.EventType) outboxCursor {
+	return outboxCursor{pool: pool, timeout: timeout, types: types, pageSize: pageSize, maxOpen: maxOpen, after: notBegun}
 }
 
 // readOn visits the pages with events that have become older than minAge, until open returns maxOpen.
-func (c *cursor) readOn(ctx context.Context, open func() int, visit func(page) error) error {
+func (c *outboxCursor) readOn(ctx context.Context, open func() int, visit func(outboxPage) error) error {
 	if c.after == notBegun {
 		start, err := c.findStart(ctx)
 		if err != nil {
@@ -72,7 +72,7 @@ func (c *cursor) readOn(ctx context.Context, open func() int, visit func(page) e
 }
 
 // findStart returns an id shortly before the events that were published within maxAge. It bisects, because ids rise with time.
-func (c *cursor) findStart(ctx context.Context) (int64, error) {
+func (c *outboxCursor) findStart(ctx context.Context) (int64, error) {
 	low := int64(0)
 	high := int64(math.MaxInt64)
 	for low < high {
@@ -90,8 +90,8 @@ func (c *cursor) findStart(ctx context.Context) (int64, error) {
 	return low, nil
 }
 
-// page is some consecutive events of the outbox.
-type page struct {
+// outboxPage is some consecutive events of the outbox.
+type outboxPage struct {
 	// events are the ids of those that have one of the cursor's types, and bookings are their keys.
 	events   []int64
 	bookings []string
@@ -101,14 +101,14 @@ type page struct {
 	isTooOld bool
 }
 
-func (c *cursor) readPage(ctx context.Context, after int64) (page, error) {
+func (c *outboxCursor) readPage(ctx context.Context, after int64) (outboxPage, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	var p page
-	err := c.pool.QueryRow(ctx, pageSQL, after, c.pageSize, minAge.Microseconds(), maxAge.Microseconds(), c.types).
+	var p outboxPage
+	err := c.pool.QueryRow(ctx, pageSQL, after, c.pageSize, minOutcomeAge.Microseconds(), maxOutcomeAge.Microseconds(), c.types).
 		Scan(&p.events, &p.bookings, &p.lastOverdue, &p.isTooOld)
 	if err != nil {
-		return page{}, fmt.Errorf("read the outbox: %w", err)
+		return outboxPage{}, fmt.Errorf("read the outbox: %w", err)
 	}
 	return p, nil
 }

@@ -1,5 +1,5 @@
 // Package outcomes finds the events about which notifyd has reported nothing, whatever the cause. A [Repeater] has them
-// published again, and a [Watch] counts their tickets.
+// published again, and a [OutcomeWatch] counts their tickets.
 //
 // Table bookings has no index on a time, so the outbox says what has happened lately. A process reads the events of the
 // last day by id, and remembers those that have no outcome yet. A round therefore costs the new events and the open ones,
@@ -21,15 +21,15 @@ import (
 
 const (
 	// A ticket counts from minAge after its confirmation until maxAge, when notifyd would let it expire by default.
-	minAge = 15 * time.Minute
-	maxAge = 24 * time.Hour
+	minOutcomeAge = 15 * time.Minute
+	maxOutcomeAge = 24 * time.Hour
 
 	countEvery = time.Minute
 	retryAfter = 5 * time.Second
 )
 
-// Config of a [Watch] or a [Repeater].
-type Config struct {
+// OutcomesConfig of a [OutcomeWatch] or a [Repeater].
+type OutcomesConfig struct {
 	Pool *pgxpool.Pool
 	// Timeout of one statement.
 	Timeout time.Duration
@@ -38,27 +38,27 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// Watch exports the number of tickets without an outcome.
-type Watch struct {
-	cfg     Config
+// OutcomeWatch exports the number of tickets without an outcome.
+type OutcomeWatch struct {
+	cfg     OutcomesConfig
 	gauge   *prometheus.GaugeVec // without labels: a vector can be absent
-	tickets *tickets
+	tickets *unreportedTickets
 }
 
-// NewWatch registers the gauge, which is absent until the first count.
-func NewWatch(cfg Config, reg prometheus.Registerer) *Watch {
+// NewOutcomeWatch registers the gauge, which is absent until the first count.
+func NewOutcomeWatch(cfg OutcomesConfig, reg prometheus.Registerer) *OutcomeWatch {
 	gauge := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "booking_tickets_without_outcome",
 		Help: "Tickets confirmed between 15 minutes and 24 hours ago, and not cancelled, about which notifyd has reported nothing; alert when it rises. " +
 			"It stops at about 100,000, and is absent without the database or with MAIL_EVENTS_TOPIC=off.",
 	}, nil)
 	reg.MustRegister(gauge)
-	return &Watch{cfg: cfg, gauge: gauge, tickets: newTickets(cfg.Pool, cfg.Timeout)}
+	return &OutcomeWatch{cfg: cfg, gauge: gauge, tickets: newUnreportedTickets(cfg.Pool, cfg.Timeout)}
 }
 
 // Run counts until ctx ends.
-func (w *Watch) Run(ctx context.Context) {
-	if w.cfg.Retention < maxAge {
+func (w *OutcomeWatch) Run(ctx context.Context) {
+	if w.cfg.Retention < maxOutcomeAge {
 		w.cfg.Log.WarnContext(ctx, "the outbox keeps events for less than a day, so lost events may be neither repeated nor counted: "+
 			"raise BOOKINGD_OUTBOX_RETENTION", "retention", w.cfg.Retention.String())
 	}
@@ -77,7 +77,7 @@ func (w *Watch) Run(ctx context.Context) {
 	}
 }
 
-func (w *Watch) export(ctx context.Context) error {
+func (w *OutcomeWatch) export(ctx context.Context) error {
 	n, err := w.tickets.count(ctx)
 	if err != nil {
 		w.gauge.Reset()

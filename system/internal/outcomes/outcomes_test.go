@@ -27,7 +27,7 @@ type shop struct {
 	*testing.T
 	pool    *pgxpool.Pool
 	service *booking.Service
-	running *tickets
+	running *unreportedTickets
 }
 
 func newShop(t *testing.T) shop {
@@ -41,8 +41,8 @@ func newShop(t *testing.T) shop {
 }
 
 // start returns the state of a new process, with small pages.
-func (s shop) start() *tickets {
-	tickets := newTickets(s.pool, time.Hour)
+func (s shop) start() *unreportedTickets {
+	tickets := newUnreportedTickets(s.pool, time.Hour)
 	tickets.pageSize = 3
 	return tickets
 }
@@ -81,7 +81,7 @@ func (s shop) pass(d time.Duration) {
 
 func (s shop) requireCount(want int) {
 	s.Helper()
-	for name, process := range map[string]*tickets{"the running process": s.running, "a new process": s.start()} {
+	for name, process := range map[string]*unreportedTickets{"the running process": s.running, "a new process": s.start()} {
 		got, err := process.count(s.Context())
 		require.NoError(s, err)
 		require.Equal(s, want, got, name)
@@ -147,7 +147,7 @@ func TestAReopenedBookingHasATicketOfItsOwn(t *testing.T) {
 	s := newShop(t)
 	s.confirm("b")
 	s.report("ticket:b", contract.EmailSent)
-	s.pass(2 * maxAge)
+	s.pass(2 * maxOutcomeAge)
 	s.do(booking.Cancel, "b")
 	s.do(booking.Reopen, "b")
 	s.requireCount(0)
@@ -161,7 +161,7 @@ func TestAReEmittedEventIsNoFurtherTicket(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	s.confirm("old")
-	s.pass(2 * maxAge)
+	s.pass(2 * maxOutcomeAge)
 	s.confirm("recent")
 	for _, id := range []string{"old", "recent"} {
 		_, _, err := s.service.ReEmit(s.Context(), id)
@@ -215,7 +215,7 @@ func TestTheGaugeIsAbsentWithoutACount(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	registry := prometheus.NewRegistry()
-	w := NewWatch(Config{Pool: s.pool, Timeout: time.Hour}, registry)
+	w := NewOutcomeWatch(OutcomesConfig{Pool: s.pool, Timeout: time.Hour}, registry)
 	exported := func() (values []float64) {
 		families, err := registry.Gather()
 		require.NoError(t, err)
@@ -255,7 +255,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	s := newShop(t)
 	s.fillWeek(rows)
 
-	process := newTickets(s.pool, time.Hour)
+	process := newUnreportedTickets(s.pool, time.Hour)
 	start, err := process.findStart(t.Context())
 	require.NoError(t, err)
 	require.InDelta(t, rows*6/7, start, 1.5*pageSize, "a new process reads only the last day")
@@ -273,8 +273,8 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = tx.Rollback(context.WithoutCancel(t.Context())) })
 	e := explaintest.New(t, tx, "outcomes", rows)
-	e.Explain("page", pageSQL, 0, pageSize, minAge.Microseconds(), maxAge.Microseconds(), confirmationTypes)
-	e.Explain("confirmed", confirmedSQL, bookings, minAge.Microseconds(), maxAge.Microseconds())
+	e.Explain("page", pageSQL, 0, pageSize, minOutcomeAge.Microseconds(), maxOutcomeAge.Microseconds(), confirmationTypes)
+	e.Explain("confirmed", confirmedSQL, bookings, minOutcomeAge.Microseconds(), maxOutcomeAge.Microseconds())
 	e.Explain("unreported", unreportedSQL, keys)
 	e.Check(func(string) int64 { return 2 * pageSize })
 }

@@ -58,16 +58,16 @@ RETURNING o.event_id::text, o.event_type, coalesce(o.payload->>'dedupe_key', '')
 
 // Repeater has the relay publish confirmations and cancellations again that have no outcome.
 type Repeater struct {
-	cfg Config
+	cfg OutcomesConfig
 	// Each kind has its own limit of open events, so that no number of confirmations hides a cancellation.
-	cancellations, confirmations *events
+	cancellations, confirmations *openEvents
 	// perTurn is the constant, except in tests.
 	perTurn int
 }
 
-func NewRepeater(cfg Config) *Repeater {
-	follow := func(types []contract.EventType) *events {
-		return &events{cursor: newCursor(cfg.Pool, cfg.Timeout, types), open: map[int64]bool{}}
+func NewRepeater(cfg OutcomesConfig) *Repeater {
+	follow := func(types []contract.EventType) *openEvents {
+		return &openEvents{outboxCursor: newOutboxCursor(cfg.Pool, cfg.Timeout, types), open: map[int64]bool{}}
 	}
 	return &Repeater{cfg: cfg, cancellations: follow(cancellationTypes), confirmations: follow(confirmationTypes), perTurn: repeatsPerTurn}
 }
@@ -96,7 +96,7 @@ func (r *Repeater) Run(ctx context.Context) {
 // round repeats cancellations, or confirmations if no cancellation is due. It never mixes them, because the relay
 // publishes in the order of the ids.
 func (r *Repeater) round(ctx context.Context) (wereDue bool, err error) {
-	for _, kind := range []*events{r.cancellations, r.confirmations} {
+	for _, kind := range []*openEvents{r.cancellations, r.confirmations} {
 		due, err := kind.findDue(ctx, r.perTurn)
 		if err != nil {
 			return false, err
@@ -114,7 +114,7 @@ func (r *Repeater) repeat(ctx context.Context, ids []int64) error {
 	defer cancel()
 	var eventID, eventType, key string
 	var repeats int
-	rows, _ := r.cfg.Pool.Query(ctx, repeatSQL, ids, minAge, maxAge, maxRepeats, turnLength) // ForEachRow returns its error
+	rows, _ := r.cfg.Pool.Query(ctx, repeatSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats, turnLength) // ForEachRow returns its error
 	_, err := pgx.ForEachRow(rows, []any{&eventID, &eventType, &key, &repeats}, func() error {
 		r.cfg.Log.WarnContext(ctx, "event repeated, because it has no outcome", "dedupe_key", key, "event_id", eventID, "event_type", eventType, "repeats", repeats)
 		return nil
@@ -125,16 +125,16 @@ func (r *Repeater) repeat(ctx context.Context, ids []int64) error {
 	return nil
 }
 
-// events follows one kind of event.
-type events struct {
-	cursor
+// openEvents follows one kind of event.
+type openEvents struct {
+	outboxCursor
 	// open has the ids of those that may need a repeat, and whether that was due at the last look.
 	open map[int64]bool
 }
 
 // findDue returns the oldest events whose repeat is due, at most limit.
-func (e *events) findDue(ctx context.Context, limit int) ([]int64, error) {
-	err := e.readOn(ctx, func() int { return len(e.open) }, func(p page) error { return e.lookUp(ctx, p.events) })
+func (e *openEvents) findDue(ctx context.Context, limit int) ([]int64, error) {
+	err := e.readOn(ctx, func() int { return len(e.open) }, func(p outboxPage) error { return e.lookUp(ctx, p.events) })
 	if err != nil {
 		return nil, err
 	}
@@ -152,10 +152,10 @@ func (e *events) findDue(ctx context.Context, limit int) ([]int64, error) {
 }
 
 // lookUp brings e.open up to date for these events.
-func (e *events) lookUp(ctx context.Context, ids []int64) error {
+func (e *openEvents) lookUp(ctx context.Context, ids []int64) error {
 	ctx, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
-	rows, _ := e.pool.Query(ctx, openSQL, ids, minAge, maxAge, maxRepeats) // CollectRows returns its error
+	rows, _ := e.pool.Query(ctx, openSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats) // CollectRows returns its error
 	open, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct {
 		ID    int64
 		IsDue bool

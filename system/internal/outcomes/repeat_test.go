@@ -17,7 +17,7 @@ import (
 )
 
 func (s shop) newRepeater() *Repeater {
-	r := NewRepeater(Config{Pool: s.pool, Timeout: time.Hour, Log: slog.New(slog.DiscardHandler)})
+	r := NewRepeater(OutcomesConfig{Pool: s.pool, Timeout: time.Hour, Log: slog.New(slog.DiscardHandler)})
 	r.cancellations.pageSize = 3
 	r.confirmations.pageSize = 3
 	return r
@@ -175,7 +175,7 @@ func TestNoRepeatScansTheTable(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = tx.Rollback(context.WithoutCancel(t.Context())) })
 	e := explaintest.New(t, tx, "repeats", rows)
-	e.Explain("open", openSQL, ids, minAge, maxAge, maxRepeats)
-	e.Explain("repeat", repeatSQL, ids, minAge, maxAge, maxRepeats, turnLength)
+	e.Explain("open", openSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats)
+	e.Explain("repeat", repeatSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats, turnLength)
 	e.Check(func(string) int64 { return 2 * pageSize })
 }

@@ -37,25 +37,25 @@ func isUnreported(key string) string {
   (SELECT true FROM booking_mails WHERE dedupe_key = %[1]s || ':resend:3')) IS NULL`, key)
 }
 
-// tickets follows the confirmations.
-type tickets struct {
-	cursor
+// unreportedTickets follows the confirmations.
+type unreportedTickets struct {
+	outboxCursor
 	// open has the confirmed bookings whose ticket lacks an outcome, and whether it is older than minAge.
 	open map[string]bool
 }
 
-func newTickets(pool *pgxpool.Pool, timeout time.Duration) *tickets {
-	return &tickets{cursor: newCursor(pool, timeout, confirmationTypes), open: map[string]bool{}}
+func newUnreportedTickets(pool *pgxpool.Pool, timeout time.Duration) *unreportedTickets {
+	return &unreportedTickets{outboxCursor: newOutboxCursor(pool, timeout, confirmationTypes), open: map[string]bool{}}
 }
 
 // count returns how many tickets between minAge and maxAge lack the outcome of a channel.
-func (t *tickets) count(ctx context.Context) (int, error) {
+func (t *unreportedTickets) count(ctx context.Context) (int, error) {
 	for bookings := range slices.Chunk(slices.Collect(maps.Keys(t.open)), t.pageSize) {
 		if err := t.lookUp(ctx, bookings); err != nil {
 			return 0, err
 		}
 	}
-	err := t.readOn(ctx, func() int { return len(t.open) }, func(p page) error { return t.lookUp(ctx, p.bookings) })
+	err := t.readOn(ctx, func() int { return len(t.open) }, func(p outboxPage) error { return t.lookUp(ctx, p.bookings) })
 	if err != nil {
 		return 0, err
 	}
@@ -69,7 +69,7 @@ func (t *tickets) count(ctx context.Context) (int, error) {
 }
 
 // lookUp brings t.open up to date for these bookings.
-func (t *tickets) lookUp(ctx context.Context, bookings []string) error {
+func (t *unreportedTickets) lookUp(ctx context.Context, bookings []string) error {
 	byKey, err := t.readConfirmed(ctx, bookings)
 	if err != nil {
 		return fmt.Errorf("read the bookings: %w", err)
@@ -93,14 +93,14 @@ type ticket struct {
 }
 
 // readConfirmed returns the present tickets of the bookings that were confirmed within maxAge, by the dedupe key of each channel.
-func (t *tickets) readConfirmed(ctx context.Context, bookings []string) (map[string]ticket, error) {
+func (t *unreportedTickets) readConfirmed(ctx context.Context, bookings []string) (map[string]ticket, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	byKey := map[string]ticket{}
 	var row ticket
 	var generation int
 	var channels []contract.Channel
-	rows, _ := t.pool.Query(ctx, confirmedSQL, bookings, minAge.Microseconds(), maxAge.Microseconds()) // ForEachRow returns its error
+	rows, _ := t.pool.Query(ctx, confirmedSQL, bookings, minOutcomeAge.Microseconds(), maxOutcomeAge.Microseconds()) // ForEachRow returns its error
 	_, err := pgx.ForEachRow(rows, []any{&row.booking, &generation, &channels, &row.isOverdue}, func() error {
 		for _, channel := range (contract.Event{Channels: channels}).TicketChannels() {
 			byKey[contract.ChannelKey(contract.TicketKey(row.booking, generation), channel)] = row
@@ -110,7 +110,7 @@ func (t *tickets) readConfirmed(ctx context.Context, bookings []string) (map[str
 	return byKey, err
 }
 
-func (t *tickets) selectUnreported(ctx context.Context, keys []string) ([]string, error) {
+func (t *unreportedTickets) selectUnreported(ctx context.Context, keys []string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	rows, _ := t.pool.Query(ctx, unreportedSQL, keys) // CollectRows returns its error

@@ -35,8 +35,8 @@ func countriesOf(code string) []string {
 	return phonenumbers.GetRegionCodesForCountryCode(n)
 }
 
-// Label names a region for people: "+1 US" for "+1", which other countries share.
-func Label(region string) string {
+// RegionLabel names a region for people: "+1 US" for "+1", which other countries share.
+func RegionLabel(region string) string {
 	if countries := countriesOf(region); len(countries) > 1 {
 		return region + " " + countries[0]
 	}

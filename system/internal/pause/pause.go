@@ -1,6 +1,6 @@
 // Package pause decides whom a run of undelivered SMS holds back: no more than it gives evidence about.
 //
-// Failures of one recipient pause nothing. Those of [Threshold] recipients in a row pause their country. Only a success
+// Failures of one recipient pause nothing. Those of [PauseThreshold] recipients in a row pause their country. Only a success
 // there, or time, ends that pause. A paused country gets probes, and a message that has failed never takes the turn of
 // one that has not.
 //
@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// Threshold is how many recipients must fail in a row for a pause.
-	Threshold = 5
-	// Lifetime ends a run without further failures, because some carriers report no delivery.
-	Lifetime = 2 * time.Minute
+	// PauseThreshold is how many recipients must fail in a row for a pause.
+	PauseThreshold = 5
+	// RunLifetime ends a run without further failures, because some carriers report no delivery.
+	RunLifetime = 2 * time.Minute
 	// maxRemembered limits the size of a run. The oldest entries are forgotten first.
 	maxRemembered = 256
 )
@@ -30,8 +30,8 @@ type Destination struct {
 	Hash   uint16 // too short to identify the recipient
 }
 
-// To returns the destination of an email address or a phone number.
-func To(recipient string) Destination {
+// DestinationOf returns the destination of an email address or a phone number.
+func DestinationOf(recipient string) Destination {
 	recipient = strings.ToLower(recipient)
 	hash := uint16(crc32.ChecksumIEEE([]byte(recipient)))
 	if at := strings.LastIndexByte(recipient, '@'); at >= 0 {
@@ -56,10 +56,10 @@ func (r Run) remembered() []uint16 { return r.Recipients[:min(r.Count, len(r.Rec
 func (r Run) Has(recipient uint16) bool { return slices.Contains(r.remembered(), recipient) }
 
 // Paused reports whether the run is long enough for a pause.
-func (r Run) Paused() bool { return r.Count >= Threshold }
+func (r Run) Paused() bool { return r.Count >= PauseThreshold }
 
-// Over reports that the last failure is older than [Lifetime].
-func (r Run) Over(now time.Duration) bool { return now > r.At+Lifetime }
+// Over reports that the last failure is older than [RunLifetime].
+func (r Run) Over(now time.Duration) bool { return now > r.At+RunLifetime }
 
 // Fail adds a failure. Copies of r do not change.
 func (r *Run) Fail(now time.Duration, recipient uint16) {
@@ -68,7 +68,7 @@ func (r *Run) Fail(now time.Duration, recipient uint16) {
 	}
 	kept := r.remembered()
 	r.Recipients = append(slices.Clone(kept[max(0, len(kept)+1-maxRemembered):]), recipient)
-	if r.Count++; r.Count == Threshold {
+	if r.Count++; r.Count == PauseThreshold {
 		r.Probed, r.ProbedFresh = now, now
 	}
 }

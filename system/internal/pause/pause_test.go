@@ -17,39 +17,39 @@ func TestRegionIsTheCountryOrTheDomain(t *testing.T) {
 		"+15551234567": "+1", "+447700900123": "+44", "+80012345678": "+800", "+99912345678": "+999", "+1": "+1", "12345": "",
 		"Anna@Example.test": "example.test", "+49@example.test": "example.test", "": "",
 	} {
-		require.Equal(t, region, To(recipient).Region, recipient)
+		require.Equal(t, region, DestinationOf(recipient).Region, recipient)
 	}
 }
 
 func TestLabelNamesTheCountryOfASharedCallingCode(t *testing.T) {
 	for region, label := range map[string]string{"+1": "+1 US", "+1 CA": "+1 CA", "+49": "+49", "+999": "+999", "": ""} {
-		require.Equal(t, label, Label(region))
+		require.Equal(t, label, RegionLabel(region))
 	}
 }
 
 func TestPauseOfAnEarlierReleaseHoldsOnlyTheMainCountry(t *testing.T) {
 	var regions Regions
 	require.NoError(t, json.Unmarshal([]byte(`{"+1":{"Recipients":[1,2,3,4,5],"Count":5,"At":0}}`), &regions))
-	require.Positive(t, regions.Admit(0, To("+12025550100"), time.Minute))
-	require.Zero(t, regions.Admit(0, To("+14165550100"), time.Minute))
+	require.Positive(t, regions.Admit(0, DestinationOf("+12025550100"), time.Minute))
+	require.Zero(t, regions.Admit(0, DestinationOf("+14165550100"), time.Minute))
 }
 
 func TestRetryNeverTakesTheTurnOfAFreshMessage(t *testing.T) {
 	const gap = 10 * time.Second
-	failed, fresh := To("+12025550100"), To("+12025550199")
+	failed, fresh := DestinationOf("+12025550100"), DestinationOf("+12025550199")
 	var regions Regions
-	for i := range Threshold {
+	for i := range PauseThreshold {
 		require.Zero(t, regions.Admit(0, failed, gap))
-		regions.Fail(0, To(fmt.Sprint("+1202555010", i)))
+		regions.Fail(0, DestinationOf(fmt.Sprint("+1202555010", i)))
 	}
-	require.Zero(t, regions.Admit(0, To("+4915112345678"), gap))
+	require.Zero(t, regions.Admit(0, DestinationOf("+4915112345678"), gap))
 	require.Equal(t, gap, regions.Admit(0, fresh, gap))
 	require.Positive(t, regions.Admit(gap, failed, gap))
 	require.Zero(t, regions.Admit(2*gap, failed, gap))
 	require.Zero(t, regions.Admit(2*gap, fresh, gap))
 	require.Positive(t, regions.Admit(2*gap, fresh, gap), "one probe at a time")
 	for range 2 {
-		require.Zero(t, regions.Admit(Lifetime+1, failed, gap))
+		require.Zero(t, regions.Admit(RunLifetime+1, failed, gap))
 	}
 }
 

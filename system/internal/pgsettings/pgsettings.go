@@ -25,7 +25,7 @@ func exactly(name, value string) setting {
 	return setting{name, value, regexp.MustCompile("^" + regexp.QuoteMeta(value) + "$")}
 }
 
-var required = []setting{
+var requiredSettings = []setting{
 	// Many statements take a lock, and must then see what its previous holder has committed.
 	exactly("default_transaction_isolation", "read committed"),
 	// A claim that a crash of Postgres undoes sends its email twice. Any value but "off" waits for the disk, and
@@ -41,12 +41,12 @@ var required = []setting{
 	exactly("standard_conforming_strings", "on"),
 }
 
-// missing returns the required settings that the session lacks.
-func missing(ctx context.Context, conn *pgconn.PgConn) ([]setting, error) {
-	all := required
+// missingSettings returns the required settings that the session lacks.
+func missingSettings(ctx context.Context, conn *pgconn.PgConn) ([]setting, error) {
+	all := requiredSettings
 	// pgx sends UTF-8. A database in another encoding stores these bytes as they are, and must go on doing so.
 	if conn.ParameterStatus("server_encoding") == "UTF8" {
-		all = append([]setting{exactly("client_encoding", "UTF8")}, required...)
+		all = append([]setting{exactly("client_encoding", "UTF8")}, requiredSettings...)
 	}
 	var sql strings.Builder
 	for _, s := range all {
@@ -74,9 +74,9 @@ func statements(command string, settings []setting) string {
 	return strings.Join(all, " ")
 }
 
-// Apply gives a session the required settings that it lacks. The session must not be shared with other clients.
-func Apply(ctx context.Context, conn *pgconn.PgConn) error {
-	lacking, err := missing(ctx, conn)
+// ApplyRequired gives a session the required settings that it lacks. The session must not be shared with other clients.
+func ApplyRequired(ctx context.Context, conn *pgconn.PgConn) error {
+	lacking, err := missingSettings(ctx, conn)
 	if err != nil || len(lacking) == 0 {
 		return err
 	}
@@ -86,10 +86,10 @@ func Apply(ctx context.Context, conn *pgconn.PgConn) error {
 	return nil
 }
 
-// Warn logs the remedy if the pool's sessions lack a required setting, as they may behind a pooler that shares them.
-func Warn(ctx context.Context, pool *pgxpool.Pool, log *slog.Logger) error {
+// WarnOfMissing logs the remedy if the pool's sessions lack a required setting, as they may behind a pooler that shares them.
+func WarnOfMissing(ctx context.Context, pool *pgxpool.Pool, log *slog.Logger) error {
 	return pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
-		lacking, err := missing(ctx, conn.Conn().PgConn())
+		lacking, err := missingSettings(ctx, conn.Conn().PgConn())
 		if err != nil || len(lacking) == 0 {
 			return err
 		}

@@ -111,7 +111,7 @@ func TestTheRemedyEndsTheWarning(t *testing.T) {
 	defer direct.Close()
 	warning := func(pool *pgxpool.Pool) []byte {
 		var log bytes.Buffer
-		require.NoError(t, pgsettings.Warn(t.Context(), pool, slog.New(slog.NewJSONHandler(&log, nil))))
+		require.NoError(t, pgsettings.WarnOfMissing(t.Context(), pool, slog.New(slog.NewJSONHandler(&log, nil))))
 		return log.Bytes()
 	}
 	require.Empty(t, warning(direct))

@@ -50,8 +50,8 @@ const (
 	renewalsPerTurn  = 3
 )
 
-// Store has the shared state in Postgres.
-type Store struct {
+// ListState has the shared state in Postgres.
+type ListState struct {
 	DB      *pgxpool.Pool
 	Timeout time.Duration // of one statement
 }
@@ -59,7 +59,7 @@ type Store struct {
 // InTurn calls round, unless another process is in one, or has completed one within the last interval. After a round
 // that failed, another process may begin at once, because this one may be cut off from the provider. A process that
 // dies loses its turn after one interval.
-func (s Store) InTurn(ctx context.Context, interval time.Duration, round func(context.Context) error) error {
+func (s ListState) InTurn(ctx context.Context, interval time.Duration, round func(context.Context) error) error {
 	taken, err := s.exec(ctx, sqlTakeTurn, interval)
 	if !taken {
 		return err
@@ -74,7 +74,7 @@ func (s Store) InTurn(ctx context.Context, interval time.Duration, round func(co
 }
 
 // renewing keeps the turn while round runs.
-func (s Store) renewing(ctx context.Context, interval time.Duration, round func(context.Context) error) error {
+func (s ListState) renewing(ctx context.Context, interval time.Duration, round func(context.Context) error) error {
 	var renewer sync.WaitGroup
 	defer renewer.Wait()
 	running, stop := context.WithCancel(ctx)
@@ -88,7 +88,7 @@ func (s Store) renewing(ctx context.Context, interval time.Duration, round func(
 }
 
 // Has reports whether the list did not reach the row, and the row has had no attempt since.
-func (s Store) Has(ctx context.Context, row delivery.Row) (bool, error) {
+func (s ListState) Has(ctx context.Context, row delivery.Row) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	var has bool
@@ -99,12 +99,12 @@ func (s Store) Has(ctx context.Context, row delivery.Row) (bool, error) {
 }
 
 // Add records that the list does not reach the row.
-func (s Store) Add(ctx context.Context, row delivery.Row) error {
+func (s ListState) Add(ctx context.Context, row delivery.Row) error {
 	_, err := s.exec(ctx, sqlAddUnreachable, row.ID, row.Token, unreachableError)
 	return err
 }
 
-func (s Store) exec(ctx context.Context, sql string, args ...any) (changed bool, err error) {
+func (s ListState) exec(ctx context.Context, sql string, args ...any) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	tag, err := s.DB.Exec(ctx, sql, args...)

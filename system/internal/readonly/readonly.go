@@ -14,14 +14,14 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// Err says that the server refuses writes.
-var Err = errors.New("the database is read-only")
+// ErrReadOnly says that the server refuses writes.
+var ErrReadOnly = errors.New("the database is read-only")
 
 const (
-	// maxAge is how long a response is used while the connection's parameters stay the same.
-	maxAge = 5 * time.Second
-	// timeout limits the statement.
-	timeout = 5 * time.Second
+	// maxResponseAge is how long a response is used while the connection's parameters stay the same.
+	maxResponseAge = 5 * time.Second
+	// askTimeout limits the statement.
+	askTimeout = 5 * time.Second
 	// responseKey is the key of the last response among a connection's custom data.
 	responseKey = "readonly.response"
 )
@@ -39,13 +39,13 @@ func hintsOf(conn *pgconn.PgConn) hints {
 	return hints{byDefault: conn.ParameterStatus("default_transaction_read_only"), standby: conn.ParameterStatus("in_hot_standby")}
 }
 
-// Check returns [Err] if the server is read-only, and another error if it does not say. conn must be idle.
+// CheckWritable returns [ErrReadOnly] if the server is read-only, and another error if it does not say. conn must be idle.
 // It runs a statement on a new connection, after a change of its parameters, and otherwise at most every 5 s.
-func Check(ctx context.Context, conn *pgconn.PgConn) error {
+func CheckWritable(ctx context.Context, conn *pgconn.PgConn) error {
 	last, known := conn.CustomData()[responseKey].(response)
-	isCurrent := known && last.hints == hintsOf(conn) && time.Since(last.at) < maxAge
+	isCurrent := known && last.hints == hintsOf(conn) && time.Since(last.at) < maxResponseAge
 	if !isCurrent {
-		readOnly, err := query(ctx, conn)
+		readOnly, err := askReadOnly(ctx, conn)
 		if err != nil {
 			return fmt.Errorf("ask whether the database accepts writes: %w", err)
 		}
@@ -53,13 +53,13 @@ func Check(ctx context.Context, conn *pgconn.PgConn) error {
 		conn.CustomData()[responseKey] = last
 	}
 	if last.readOnly {
-		return Err
+		return ErrReadOnly
 	}
 	return nil
 }
 
-func query(ctx context.Context, conn *pgconn.PgConn) (readOnly bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func askReadOnly(ctx context.Context, conn *pgconn.PgConn) (readOnly bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	results, err := conn.Exec(ctx, "SHOW transaction_read_only").ReadAll()
 	if err != nil {

@@ -55,20 +55,20 @@ func (p *pooler) connect(t *testing.T) *pgconn.PgConn {
 }
 
 func TestTheResponseDecidesAndNotTheGreeting(t *testing.T) {
-	want := map[string]error{"on": Err, "off": nil}
+	want := map[string]error{"on": ErrReadOnly, "off": nil}
 	for greeting, opposite := range map[string]string{"on": "off", "off": "on"} {
 		synctest.Test(t, func(t *testing.T) {
 			p := &pooler{greeting: greeting}
 			p.response.Store(opposite)
 			conn := p.connect(t)
 			for range 3 {
-				require.Equal(t, want[opposite], Check(t.Context(), conn))
+				require.Equal(t, want[opposite], CheckWritable(t.Context(), conn))
 			}
 			require.EqualValues(t, 1, p.statements.Load())
 
 			p.response.Store(greeting)
-			time.Sleep(maxAge)
-			require.Equal(t, want[greeting], Check(t.Context(), conn), "no parameter shows this change")
+			time.Sleep(maxResponseAge)
+			require.Equal(t, want[greeting], CheckWritable(t.Context(), conn), "no parameter shows this change")
 		})
 	}
 }

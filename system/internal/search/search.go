@@ -34,8 +34,8 @@ var (
 // indexedDigits is how much of a number's end the index has.
 const indexedDigits = 7
 
-// Parse reads what a person typed or pasted.
-func Parse(typed string) Query {
+// ParseQuery reads what a person typed or pasted.
+func ParseQuery(typed string) Query {
 	// Contact apps copy direction marks along with a number.
 	q := Query{Text: strings.TrimSpace(strings.Map(func(r rune) rune {
 		if unicode.Is(unicode.Cf, r) {
@@ -63,7 +63,7 @@ func Parse(typed string) Query {
 // IsRecipient reports that it looks like an address or a phone number.
 func (q Query) IsRecipient() bool { return q.Address != "" || q.suffix != "" }
 
-// Args are those of [SQL] from $4.
+// Args are those of [SearchSQL] from $4.
 func (q Query) Args() []any {
 	recipients, hashes := []string{}, []string{}
 	if q.suffix != "" {
@@ -88,7 +88,7 @@ func (q Query) spellings() []string {
 // Newest returns the ids of the newest messages, at most limit.
 func (q Query) Newest(ctx context.Context, db delivery.DB, limit int) ([]uuid.UUID, error) {
 	never := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
-	rows, _ := db.Query(ctx, SQL, append([]any{never, uuid.Nil, limit}, q.Args()...)...) // CollectRows returns its error
+	rows, _ := db.Query(ctx, SearchSQL, append([]any{never, uuid.Nil, limit}, q.Args()...)...) // CollectRows returns its error
 	ids, err := pgx.CollectRows(rows, func(r pgx.CollectableRow) (id uuid.UUID, err error) {
 		err = r.Scan(nil, &id)
 		return id, err
@@ -100,14 +100,14 @@ func (q Query) Newest(ctx context.Context, db delivery.DB, limit int) ([]uuid.UU
 }
 
 const (
-	// SQL returns the newest rows before ($1, $2), at most $3: those of the booking $4, of the keys
+	// SearchSQL returns the newest rows before ($1, $2), at most $3: those of the booking $4, of the keys
 	// $5 and their second sendings, and of a recipient.
 	//
 	// The index notifications_recipient has an address by its spellings and a number by its end ($6);
 	// a number must also start with $7 and end with $8. A campaign's email is not in that index. Its key ends
 	// with a hash of its address ($9), so it costs a lookup for each campaign within the retention.
 	// coalesce hides the filters from the planner, which would expect one row, and sort all of a busy address.
-	SQL = `-- search
+	SearchSQL = `-- search
 WITH RECURSIVE campaigns (id) AS (
   SELECT (SELECT min(n.campaign_id) FROM notifications n) WHERE cardinality($9::text[]) > 0
   UNION ALL

@@ -54,7 +54,7 @@ func (m Facts) Answer() Answer {
 		return m.sentAnswer()
 	case delivery.Dead:
 		a := Answer{Bad, "No", m.whyGivenUp() + " It waits for an operator.", reply}
-		if name := sms.Of(r); name != "" {
+		if name := sms.CapOf(r); name != "" {
 			a.Text, a.Reply = "It was not sent, because of a limit on SMS: "+name+".", ""
 		}
 		if m.IsDiscarded() {

@@ -10,18 +10,18 @@ import (
 	"mailproof/system/delivery"
 )
 
-func at(seconds int) time.Time { return time.Unix(int64(1_800_000_000+seconds), 0) }
+func atSecond(seconds int) time.Time { return time.Unix(int64(1_800_000_000+seconds), 0) }
 
 func TestStepsTellEachAttempt(t *testing.T) {
 	t.Parallel()
 	failed := func(position, number, seconds int, outcome string, counted bool) Attempt {
 		return Attempt{
-			Position: position, Number: number, Token: int64(position), EndedAt: at(seconds), Provider: "primary", Stage: "rcpt",
+			Position: position, Number: number, Token: int64(position), EndedAt: atSecond(seconds), Provider: "primary", Stage: "rcpt",
 			Outcome: outcome, Counted: counted,
 		}
 	}
 	sent := func(attempts int, token int64, provider string) delivery.Row {
-		return delivery.Row{Status: delivery.Sent, Attempts: attempts, Token: token, Provider: provider, SentAt: new(at(70))}
+		return delivery.Row{Status: delivery.Sent, Attempts: attempts, Token: token, Provider: provider, SentAt: new(atSecond(70))}
 	}
 	for name, c := range map[string]struct {
 		row      delivery.Row

@@ -12,7 +12,7 @@ import (
 
 // Eraser removes one person's data from the database of a service.
 type Eraser interface {
-	Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.Report, error)
+	Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.EraseReport, error)
 }
 
 func (p Program) eraseCommand() *cobra.Command {

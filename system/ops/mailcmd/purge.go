@@ -9,7 +9,7 @@ import (
 )
 
 // Purge is [retention.Purger.All].
-type Purge func(ctx context.Context, dryRun bool) (retention.Report, error)
+type Purge func(ctx context.Context, dryRun bool) (retention.PurgeReport, error)
 
 func (p Program) purgeCommand() *cobra.Command {
 	dryRun := false

@@ -25,7 +25,7 @@ func (s site) erase(addresses ...string) {
 	s.t.Helper()
 	person, err := erase.NewPerson(addresses)
 	require.NoError(s.t, err)
-	_, err = erase.Run(s.t.Context(), s.db, s.store, person, erase.Options{})
+	_, err = erase.Erase(s.t.Context(), s.db, s.store, person, erase.EraseOptions{})
 	require.NoError(s.t, err)
 }
 

@@ -129,7 +129,7 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 }
 
 func (p *page) search(ctx context.Context, q search.Query, after string) (screen, error) {
-	l, err := p.list(ctx, url.Values{"q": {q.Text}}, after, search.SQL, q.Args()...)
+	l, err := p.list(ctx, url.Values{"q": {q.Text}}, after, search.SearchSQL, q.Args()...)
 	if err == nil && after == "" {
 		err = p.addContext(ctx, q, &l)
 	}

@@ -153,7 +153,7 @@ func (p *page) route(r *http.Request) (screen, error) {
 	}
 	switch route {
 	case "GET ":
-		if q := search.Parse(form.Get("q")); q.Text != "" {
+		if q := search.ParseQuery(form.Get("q")); q.Text != "" {
 			return p.search(ctx, q, form.Get("after"))
 		}
 		return p.overview(ctx)

@@ -59,7 +59,7 @@ func isSentAgain(s Report, m Mail) bool {
 var ticketKey = regexp.MustCompile(`^ticket:(.+?)(:v\d+)?(:sms)?(:resend:\d+)?$`)
 
 func adviseOnMissing(s Report) []story.Advice {
-	if s.monolith || search.Parse(s.Asked).Address != "" {
+	if s.monolith || search.ParseQuery(s.Asked).Address != "" {
 		return nil
 	}
 	parked := story.Advice{Text: "To see whether its event could not be handled:", Command: "notifyd parked list"}

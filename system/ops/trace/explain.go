@@ -27,7 +27,7 @@ func explain(s Report) []string {
 func whyNotFound(s Report) string {
 	deleted := "the email was deleted after " + s.variable("RETENTION")
 	switch {
-	case search.Parse(s.Asked).Address != "":
+	case search.ParseQuery(s.Asked).Address != "":
 		return "the customer may have given another address, so try their booking. Or " + deleted
 	case s.monolith:
 		return "there is no such order, or " + deleted

@@ -118,7 +118,7 @@ type Moment struct {
 // If nothing is found, the report says so.
 func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
 	s, err := t.ofKeyOrBooking(ctx, asked)
-	if q := search.Parse(asked); err == nil && len(s.Mails) == 0 && q.IsRecipient() {
+	if q := search.ParseQuery(asked); err == nil && len(s.Mails) == 0 && q.IsRecipient() {
 		s, err = t.ofRecipient(ctx, q, s)
 	}
 	s.Advice = advise(s)

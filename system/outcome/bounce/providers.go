@@ -30,7 +30,7 @@ var errNotJSON = errors.New("the body is not the provider's JSON")
 func decode(body []byte, into any) error {
 	err := json.Unmarshal(body, into)
 	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	isForeignField := ok && jsonfields.Refused(wrong) != ""
+	isForeignField := ok && jsonfields.RefusedField(wrong) != ""
 	if err == nil || isForeignField {
 		return nil
 	}

@@ -51,7 +51,7 @@ type Progress struct {
 type lag struct {
 	committed int64
 	since     time.Time
-	search    groupoffsets.Search
+	search    groupoffsets.UnreadSearch
 }
 
 // Stall is a partition in which events wait, while the group commits nothing.
@@ -104,7 +104,7 @@ func (p *Progress) Run(ctx context.Context) error {
 		return fmt.Errorf("kafka client: %w", err)
 	}
 	defer client.Close()
-	reader := groupoffsets.Reader{Client: client, Group: p.Group, Topic: p.Topic}
+	reader := groupoffsets.GroupReader{Client: client, Group: p.Group, Topic: p.Topic}
 	for {
 		pause := lookEvery
 		err := retry.Safely(func() error { return p.look(ctx, reader) })
@@ -131,7 +131,7 @@ func (p *Progress) noteReading(err error) {
 }
 
 // look changes nothing if Kafka gives no offsets, so that such a failure does not end a stall.
-func (p *Progress) look(ctx context.Context, reader groupoffsets.Reader) error {
+func (p *Progress) look(ctx context.Context, reader groupoffsets.GroupReader) error {
 	reading, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
 	partitions, err := reader.Partitions(reading)
@@ -162,7 +162,7 @@ func (p *Progress) noteLag(partitions []groupoffsets.Partition) {
 }
 
 // oldestStall takes lag that cannot be fetched for events, because the group cannot fetch it either.
-func (p *Progress) oldestStall(ctx context.Context, reader groupoffsets.Reader, partitions []groupoffsets.Partition) error {
+func (p *Progress) oldestStall(ctx context.Context, reader groupoffsets.GroupReader, partitions []groupoffsets.Partition) error {
 	ctx, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
 	var oldest *Stall

@@ -35,7 +35,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 	bookingd.MustRegister(observe.Pool("booking_", "main", nil), outbox.NewCollector(nil, nil))
 	booking.NewAPI(nil, bookingd, slog.Default())
 	booking.NewMailEvents(booking.MailEventsConfig{Log: slog.Default()}, bookingd)
-	outcomes.NewWatch(outcomes.Config{}, bookingd)
+	outcomes.NewOutcomeWatch(outcomes.OutcomesConfig{}, bookingd)
 	docgen.Block(t, page, "bookingd", table(t, bookingd))
 }
 

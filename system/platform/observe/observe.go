@@ -96,7 +96,7 @@ func (l *Lag) Ask(ctx context.Context) ([]Partition, error) {
 	if err := l.connect(); err != nil {
 		return nil, err
 	}
-	read, err := groupoffsets.Reader{Client: l.client, Group: l.Group, Topic: l.Topic}.Partitions(ctx)
+	read, err := groupoffsets.GroupReader{Client: l.client, Group: l.Group, Topic: l.Topic}.Partitions(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func setUnlessShared(c *pgconn.Config, settings map[string]string) func(context.
 		if shared, err := isShared(ctx, conn.PgConn()); shared || err != nil {
 			return err
 		}
-		if err := pgsettings.Apply(ctx, conn.PgConn()); err != nil {
+		if err := pgsettings.ApplyRequired(ctx, conn.PgConn()); err != nil {
 			return err
 		}
 		return Set(ctx, conn.PgConn(), settings)

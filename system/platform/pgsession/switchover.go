@@ -22,8 +22,8 @@ const (
 func isUsable(ctx context.Context, conn *pgx.Conn) (bool, error) {
 	data := conn.PgConn().CustomData()
 	until, usedBefore := data[readOnlyUntil].(time.Time)
-	err := readonly.Check(ctx, conn.PgConn())
-	readOnly := errors.Is(err, readonly.Err)
+	err := readonly.CheckWritable(ctx, conn.PgConn())
+	readOnly := errors.Is(err, readonly.ErrReadOnly)
 	if err != nil && !readOnly {
 		if usedBefore {
 			return false, nil // the pool tries another connection, as after a failed ping

@@ -68,7 +68,7 @@ func (b *Budget) DeliveredTo(recipient string) { b.note(delivered, recipient) }
 func (b *Budget) note(kind Kind, recipient string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.events = append(b.events, event{Reply: Reply{Kind: kind}, at: b.clock(), to: pause.To(recipient)})
+	b.events = append(b.events, event{Reply: Reply{Kind: kind}, at: b.clock(), to: pause.DestinationOf(recipient)})
 	b.kick()
 }
 
@@ -78,7 +78,7 @@ func (b *Budget) Admit(recipient string) (wait time.Duration) {
 	if !b.cfg.SMS {
 		return 0
 	}
-	to := pause.To(recipient)
+	to := pause.DestinationOf(recipient)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	known, now := failures{Countries: maps.Clone(b.view.Countries)}, b.clock()

@@ -64,12 +64,12 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 		}
 		if s.Failing.Paused() {
 			raise(alerts.SMSFailed, "sender", fmt.Sprintf("SMS to %d numbers in a row failed because of the sender: one is sent every %s until one is delivered, and the others wait",
-				pause.Threshold, failingProbeGap))
+				pause.PauseThreshold, failingProbeGap))
 		}
 		for country, run := range s.Countries {
 			if run.Paused() {
 				raise(alerts.SMSFailed, "country "+country, fmt.Sprintf("carriers refused the sender for %d numbers in a row: one SMS to %s is sent every %s until one is delivered. Other countries are not affected",
-					pause.Threshold, pause.Label(country), failingProbeGap))
+					pause.PauseThreshold, pause.RegionLabel(country), failingProbeGap))
 			}
 		}
 		if waiting && s.quotaUsed(b.cfg.Limits) {
@@ -189,7 +189,7 @@ func (b *Budget) PauseReason(class Class) string {
 	var countries []string
 	for country, run := range s.Countries {
 		if run.Paused() {
-			countries = append(countries, pause.Label(country))
+			countries = append(countries, pause.RegionLabel(country))
 		}
 	}
 	switch slices.Sort(countries); {

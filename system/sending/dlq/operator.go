@@ -190,7 +190,7 @@ func (o Operator) discard(ctx context.Context, row delivery.Row, r Request) (don
 		if done, err = writeAudit(ctx, tx, "discard", row, r); !done {
 			return err
 		}
-		return retention.Schedule(ctx, tx, row)
+		return retention.SchedulePurge(ctx, tx, row)
 	})
 	return done, err
 }

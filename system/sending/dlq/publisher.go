@@ -93,7 +93,7 @@ func (p Publisher) Publish(ctx context.Context, rows ...delivery.Row) error {
 }
 
 // needsDeadLetter reports a DEAD row that waits for an operator. An SMS that a cap refused does not.
-func needsDeadLetter(r delivery.Row) bool { return r.Status == delivery.Dead && sms.Of(r) == "" }
+func needsDeadLetter(r delivery.Row) bool { return r.Status == delivery.Dead && sms.CapOf(r) == "" }
 
 // isBadAddressOfCampaign reports a DEAD row that pages nobody by itself: package campaignwatch judges their share.
 func isBadAddressOfCampaign(r delivery.Row) bool {
@@ -106,7 +106,7 @@ func Alert(kind alerts.Kind, r delivery.Row) alerts.Alert {
 	if kind == alerts.MailExpired && r.CampaignID != nil {
 		return expiredCampaign(*r.CampaignID)
 	}
-	if name := sms.Of(r); kind == alerts.MailDead && name != "" {
+	if name := sms.CapOf(r); kind == alerts.MailDead && name != "" {
 		return capReached(name, r)
 	}
 	return alerts.Alert{

@@ -24,7 +24,7 @@ const (
 	fpReplaySynced    = "replay.after-letters"
 )
 
-var errPurged = invalid("the email was discarded, and %s: it cannot be replayed; ask for it again under a new key", retention.Reason)
+var errPurged = invalid("the email was discarded, and %s: it cannot be replayed; ask for it again under a new key", retention.PurgeReason)
 
 // replay is one replay in progress.
 type replay struct {
@@ -85,7 +85,7 @@ func (p replay) run(ctx context.Context, f delivery.DeadFilter) error {
 			return err
 		}
 		chosen := p.report.choose(rows, p.request.Key != "")
-		if len(chosen) == 1 && retention.Done(chosen[0]) { // only its key selects a discarded email
+		if len(chosen) == 1 && retention.IsPurged(chosen[0]) { // only its key selects a discarded email
 			p.report.Refused++
 			return errPurged
 		}
@@ -137,7 +137,7 @@ func (p replay) move(ctx context.Context, r delivery.Row) (out delivery.Outcome,
 		if out, err = store.Replay(ctx, r.ID, p.request.Attempts); err != nil || !out.Applied {
 			return err
 		}
-		if retention.Done(out.Row) { // since it was listed
+		if retention.IsPurged(out.Row) { // since it was listed
 			return errPurged
 		}
 		if p.request.RenderAnew {

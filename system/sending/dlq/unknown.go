@@ -36,7 +36,7 @@ func (o Operator) DiscardUnknown(ctx context.Context, r Request) (*Case, error) 
 		if _, err := store.ResolveUnknown(ctx, string(alerts.MailUnknown)); err != nil {
 			return err
 		}
-		return retention.Schedule(ctx, tx, out.Row)
+		return retention.SchedulePurge(ctx, tx, out.Row)
 	})
 	if err != nil {
 		return nil, o.withHint(ctx, r.Key, err)

@@ -19,8 +19,8 @@ const (
 
 var capNames = map[string]string{reasonCountry: "countries", reasonRecipient: "daily cap per recipient", reasonTotal: "daily cap"}
 
-// Of returns the name of the cap that made a row DEAD, or "".
-func Of(r delivery.Row) string {
+// CapOf returns the name of the cap that made a row DEAD, or "".
+func CapOf(r delivery.Row) string {
 	if r.Status != delivery.Dead || r.Channel != contract.SMS || r.LastError == nil {
 		return ""
 	}
@@ -28,7 +28,7 @@ func Of(r delivery.Row) string {
 	return capNames[reason]
 }
 
-// IsRefused is [Of] as an SQL condition on the row n.
+// IsRefused is [CapOf] as an SQL condition on the row n.
 const IsRefused = `(n.status = 'DEAD' AND n.channel = 'SMS' AND split_part(coalesce(n.last_error, ''), ' (', 1) IN (
   $r$` + reasonCountry + `$r$, '` + reasonRecipient + `', '` + reasonTotal + `'))`
 

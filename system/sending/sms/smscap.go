@@ -41,14 +41,14 @@ func Refused(err error) bool {
 }
 
 // callingCode: only 1 and 7 have a single digit. Another one would allow a continent.
-var callingCode = regexp.MustCompile(`^\+([17]|[1-9]\d{1,6})$`)
+var allowedPrefix = regexp.MustCompile(`^\+([17]|[1-9]\d{1,6})$`)
 
 func prefix(country string) string { return "+" + strings.TrimPrefix(strings.TrimSpace(country), "+") }
 
 // CheckCountries names the first entry that is no calling code.
 func CheckCountries(countries []string) error {
 	for _, c := range countries {
-		if !callingCode.MatchString(prefix(c)) {
+		if !allowedPrefix.MatchString(prefix(c)) {
 			return fmt.Errorf("%q is not a country calling code; write a list such as +49,+43,+1", c)
 		}
 	}

@@ -150,7 +150,7 @@ func TestAPostponedEmailSaysWhyAndOldOnesAreSpaced(t *testing.T) {
 func TestSMSToACountryWhoseCarriersRefuseTheSenderIsNotSent(t *testing.T) {
 	failingFor(t, nil, func(w *world, worker *Worker, handle func(...string) time.Duration) {
 		worker.providers[""].Account = NewAccount(budget.New(budget.Config{SMS: true}))
-		for _, number := range numbered("+141555501#", pause.Threshold) {
+		for _, number := range numbered("+141555501#", pause.PauseThreshold) {
 			worker.providers[""].Account.budget.CountryFailed(number)
 		}
 		require.Zero(w.t, handle(append(numbered("+141555502#", 6), "+4915112345678")...))

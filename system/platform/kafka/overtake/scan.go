@@ -70,8 +70,8 @@ func (s *scan) run(ctx context.Context) (err error) {
 	}
 }
 
-func (s *scan) offsets() groupoffsets.Reader {
-	return groupoffsets.Reader{Client: s.client, Group: s.cfg.Group, Topic: s.cfg.Topic}
+func (s *scan) offsets() groupoffsets.GroupReader {
+	return groupoffsets.GroupReader{Client: s.client, Group: s.cfg.Group, Topic: s.cfg.Topic}
 }
 
 func (s *scan) begin(ctx context.Context) error {
