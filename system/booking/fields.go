@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"mailproof/system/contract"
-	"mailproof/system/internal/jsonfields"
+	"mailproof/system/platform/httpserver"
 )
 
 // created is the answer to a new booking.
@@ -26,7 +26,7 @@ func (r *Request) readChannel(fields map[string]json.RawMessage) (ignored []stri
 		delete(fields, "channel")
 	}
 	if r.Phone != "" && !goesBy(r.canonical().Channels, contract.SMS) {
-		return jsonfields.IgnoredFields[Request](fields, "phone")
+		return httpserver.IgnoredFields[Request](fields, "phone")
 	}
-	return jsonfields.IgnoredFields[Request](fields)
+	return httpserver.IgnoredFields[Request](fields)
 }

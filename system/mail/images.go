@@ -6,13 +6,11 @@ import (
 	htmltemplate "html/template"
 	"slices"
 	"strings"
-
-	"mailproof/system/internal/cid"
 )
 
 // allowCID lets a cid: URL pass html/template, which knows only http, https and mailto.
 func allowCID(value any) any {
-	if s, ok := value.(string); ok && cid.IsCIDURL(s) {
+	if s, ok := value.(string); ok && IsCIDURL(s) {
 		return htmltemplate.URL(s)
 	}
 	return value
@@ -31,7 +29,7 @@ func checkImages(files []file, markup string) error {
 		}
 		ids = append(ids, f.ContentID)
 	}
-	for _, id := range cid.ReferencedIDs(markup) {
+	for _, id := range ReferencedIDs(markup) {
 		if !slices.Contains(ids, id) {
 			return fmt.Errorf("the template shows %.140q, but no attachment has the content_id %.140q", "cid:"+id, id)
 		}
@@ -41,7 +39,7 @@ func checkImages(files []file, markup string) error {
 
 func (f file) checkImage(otherIDs []string) error {
 	switch {
-	case !cid.IsContentID(f.ContentID):
+	case !IsContentID(f.ContentID):
 		return errors.New(`content_id must be 1 to 127 letters, digits or characters of ._@- and begin with a letter or digit, without "cid:" or <>`)
 	case slices.ContainsFunc(otherIDs, func(id string) bool { return strings.EqualFold(id, f.ContentID) }): // some clients ignore the case
 		return fmt.Errorf("content_id %q is used twice", f.ContentID)
@@ -57,9 +55,9 @@ func splitImages(files []file, markup string) (images, attached []file) {
 	if !slices.ContainsFunc(files, func(f file) bool { return f.ContentID != "" }) {
 		return nil, files
 	}
-	shown := cid.ReferencedIDs(markup)
+	shown := ReferencedIDs(markup)
 	for _, f := range files {
-		if cid.IsContentID(f.ContentID) && slices.Contains(shown, f.ContentID) {
+		if IsContentID(f.ContentID) && slices.Contains(shown, f.ContentID) {
 			images = append(images, f)
 		} else {
 			f.ContentID = ""

@@ -14,7 +14,6 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/jsonfields"
 	"mailproof/system/ops/support"
 	"mailproof/system/platform/httpserver"
 )
@@ -91,7 +90,7 @@ func (s *Service) servePlace(w http.ResponseWriter, r *http.Request) {
 	s.answer(w, struct {
 		Order
 		Ignored []string `json:"ignored,omitempty"`
-	}{o, jsonfields.IgnoredFields[request](fields, "phone")}, err)
+	}{o, httpserver.IgnoredFields[request](fields, "phone")}, err)
 }
 
 func (s *Service) answer(w http.ResponseWriter, body any, err error) {

@@ -7,8 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"mailproof/system/internal/pgsettings"
-	"mailproof/system/internal/readonly"
+	"mailproof/system/platform/pgsession"
 )
 
 // wake lets the loop look for emails.
@@ -52,7 +51,7 @@ func (s *Service) listen(ctx context.Context) {
 func (s *Service) applySettings(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
 	defer cancel()
-	return pgsettings.ApplyRequired(ctx, conn.PgConn())
+	return pgsession.ApplyRequired(ctx, conn.PgConn())
 }
 
 // subscribe fails on a server that only reads: after a switchover, no notification comes there. It may be repeated.
@@ -62,7 +61,7 @@ func (s *Service) subscribe(ctx context.Context, conn *pgx.Conn) error {
 	if _, err := conn.Exec(ctx, "LISTEN "+channel); err != nil {
 		return err
 	}
-	return readonly.CheckWritable(ctx, conn.PgConn())
+	return pgsession.CheckWritable(ctx, conn.PgConn())
 }
 
 // awaitNotification wakes the workers at the next notification. If none comes in time, it tests the server.

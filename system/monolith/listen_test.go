@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/internal/readonly"
+	"mailproof/system/platform/pgsession"
 )
 
 func TestTheListenerLeavesAServerThatHasBecomeReadOnly(t *testing.T) {
@@ -19,7 +19,7 @@ func TestTheListenerLeavesAServerThatHasBecomeReadOnly(t *testing.T) {
 	require.NoError(t, s.awaitNotification(t.Context(), conn, time.Millisecond), "silence alone is no failure")
 	_, err = conn.Exec(t.Context(), "SET default_transaction_read_only = on")
 	require.NoError(t, err)
-	require.ErrorIs(t, s.awaitNotification(t.Context(), conn, time.Millisecond), readonly.ErrReadOnly)
+	require.ErrorIs(t, s.awaitNotification(t.Context(), conn, time.Millisecond), pgsession.ErrReadOnly)
 }
 
 func TestAPollFindsTheEmailOfALongTransaction(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/internal/erase"
+	"mailproof/system/delivery/retention"
 	"mailproof/system/sending/dlq"
 )
 
@@ -45,14 +45,14 @@ func TestEraseReachesTheOrders(t *testing.T) {
 		s.call("POST", "/orders", `{"id":"`+name+`","recipient":"`+name+`@example.test"}`)
 		s.awaitEmail(name, "sent")
 	}
-	ann, err := erase.NewPerson([]string{"Ann@example.test"})
+	ann, err := retention.NewPerson([]string{"Ann@example.test"})
 	require.NoError(t, err)
 	s.operate(func(ctx context.Context, o Operator) {
 		for _, dryRun := range []bool{true, false} {
 			require.Zero(t, one[int](s, `SELECT count(*) FROM suppressions`))
 			report, err := o.Erase(ctx, ann, dryRun)
 			require.NoError(t, err)
-			require.Equal(t, erase.EraseReport{Messages: 1, Orders: 1, DryRun: dryRun}, report)
+			require.Equal(t, retention.EraseReport{Messages: 1, Orders: 1, DryRun: dryRun}, report)
 			story, err := o.Trace(ctx, "ann")
 			require.NoError(t, err)
 			require.Equal(t, !dryRun, story.Mails[0].Erased)

@@ -7,7 +7,6 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/retention"
-	"mailproof/system/internal/erase"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/sending/dlq"
@@ -82,8 +81,8 @@ func (o Operator) Trace(ctx context.Context, asked string) (trace.Report, error)
 }
 
 // Erase removes one person's data from the emails and the orders.
-func (o Operator) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.EraseReport, error) {
-	return erase.Erase(ctx, o.s.pool, o.s.emails, p, erase.EraseOptions{DryRun: dryRun, Monolith: true})
+func (o Operator) Erase(ctx context.Context, p retention.Person, dryRun bool) (retention.EraseReport, error) {
+	return retention.Erase(ctx, o.s.pool, o.s.emails, p, retention.EraseOptions{DryRun: dryRun, Monolith: true})
 }
 
 // Purge deletes the content of discarded emails whose retention is over.

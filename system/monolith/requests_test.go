@@ -14,7 +14,7 @@ import (
 	"mailproof/fakes/decode"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/smtp"
-	"mailproof/system/internal/erase"
+	"mailproof/system/delivery/retention"
 	"mailproof/system/sending/dlq"
 )
 
@@ -95,7 +95,7 @@ func TestNameReplyToAndImageArriveAndAreErased(t *testing.T) {
 			require.Contains(t, strings.ToLower(string(raw)), "content-id: <qr>")
 		}
 
-		person, err := erase.NewPerson([]string{"zoe@example.test"})
+		person, err := retention.NewPerson([]string{"zoe@example.test"})
 		require.NoError(t, err)
 		s.operate(func(ctx context.Context, o Operator) {
 			_, err := o.Erase(ctx, person, false)

@@ -13,8 +13,8 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/providerlist"
 	"mailproof/system/ops/mailcmd"
+	"mailproof/system/outcome/reconciler"
 	"mailproof/system/sending/dlq"
 )
 
@@ -197,7 +197,7 @@ func (s *shop) awaitIdle() {
 func TestProcessesTakeTurnsAtTheProvidersList(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, nil)
-	list := providerlist.ListState{DB: s.pool, Timeout: time.Minute}
+	list := reconciler.ListState{DB: s.pool, Timeout: time.Minute}
 	rounds := 0
 	count := func(context.Context) error {
 		rounds++
@@ -221,7 +221,7 @@ func TestProcessesTakeTurnsAtTheProvidersList(t *testing.T) {
 func TestAnUnreachableEmailIsRememberedUntilItsNextAttempt(t *testing.T) {
 	t.Parallel()
 	s := shopWithUnknown(t, "lost", "arrived")
-	list := providerlist.ListState{DB: s.pool, Timeout: time.Minute}
+	list := reconciler.ListState{DB: s.pool, Timeout: time.Minute}
 	has := func(row delivery.Row) bool {
 		found, err := list.Has(t.Context(), row)
 		require.NoError(t, err)

@@ -38,9 +38,6 @@ import (
 	"mailproof/system/intake/bridge"
 	"mailproof/system/intake/campaign"
 	"mailproof/system/intake/request"
-	"mailproof/system/internal/campaignwatch"
-	"mailproof/system/internal/expiry"
-	"mailproof/system/internal/pgsettings"
 	"mailproof/system/mail"
 	"mailproof/system/notify/config"
 	"mailproof/system/notify/lanes"
@@ -48,6 +45,7 @@ import (
 	"mailproof/system/ops/readiness"
 	"mailproof/system/outbox"
 	"mailproof/system/outcome/bounce"
+	"mailproof/system/outcome/campaignwatch"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/outcome/unsubscribe"
 	"mailproof/system/platform/amqp"
@@ -275,7 +273,7 @@ func (s *service) runPipeline(ctx context.Context) error {
 	if err := waitForSchema(ctx, s.pool, s.retry); err != nil {
 		return stopped(ctx, err)
 	}
-	checkSettings := func(ctx context.Context) error { return pgsettings.WarnOfMissing(ctx, s.pool, s.log) }
+	checkSettings := func(ctx context.Context) error { return pgsession.WarnOfMissing(ctx, s.pool, s.log) }
 	if err := s.retry.Do(ctx, "check the settings of Postgres", nil, checkSettings); err != nil {
 		return stopped(ctx, err)
 	}
@@ -580,7 +578,7 @@ func (s *service) addLane(l laneSpec) error {
 }
 
 // sweeperStore implements the sweeper's Store.
-type sweeperStore struct{ expiry.Postgres }
+type sweeperStore struct{ sweeper.Postgres }
 
 func (s *service) sweeper() *sweeper.Sweeper {
 	swept := []sweeper.Lane{
@@ -591,7 +589,7 @@ func (s *service) sweeper() *sweeper.Sweeper {
 		swept = append(swept, sweeper.Lane{Type: t, Prefetch: s.cfg.TicketPrefetch})
 	}
 	return sweeper.New(sweeper.Config{
-		Store: sweeperStore{expiry.Postgres{Store: s.store, Pool: s.pool, Raiser: s.alerts}}, Messages: s.messages, Dead: s.dead, Alerts: s.alerts, Depth: s.depth, Metrics: s.metrics, Log: s.log,
+		Store: sweeperStore{sweeper.Postgres{Store: s.store, Pool: s.pool, Raiser: s.alerts}}, Messages: s.messages, Dead: s.dead, Alerts: s.alerts, Depth: s.depth, Metrics: s.metrics, Log: s.log,
 		Grace: s.cfg.SweeperGrace, Batch: s.cfg.SweeperBatch, Rate: s.cfg.SweeperRate,
 		Retention: s.cfg.Retention, Lanes: swept, Timeout: s.cfg.StatementTimeout,
 		// Two confirm timeouts leave time to repeat a publish once.

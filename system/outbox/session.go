@@ -11,8 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"mailproof/system/internal/pgsettings"
-	"mailproof/system/internal/readonly"
 	"mailproof/system/platform/pgsession"
 	"mailproof/system/platform/retry"
 )
@@ -164,7 +162,7 @@ func (s *session) prepare(ctx context.Context, cc *pgconn.Config) error {
 	}
 	pgsession.PreferIndexes(settings)
 	if err == nil {
-		err = pgsettings.ApplyRequired(ctx, s.conn.PgConn())
+		err = pgsession.ApplyRequired(ctx, s.conn.PgConn())
 	}
 	if err == nil {
 		err = pgsession.Set(ctx, s.conn.PgConn(), settings)
@@ -222,7 +220,7 @@ func (s *session) unpublished(ctx context.Context, without []string) ([]row, err
 		if err != nil {
 			return err
 		}
-		return readonly.CheckWritable(ctx, s.conn.PgConn()) // the old primary gets no events, so no write would fail
+		return pgsession.CheckWritable(ctx, s.conn.PgConn()) // the old primary gets no events, so no write would fail
 	})
 	return rows, err
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/internal/readonly"
+	"mailproof/system/platform/pgsession"
 )
 
 func TestAnIdleRelayLeavesAServerThatHasBecomeReadOnly(t *testing.T) {
@@ -16,5 +16,5 @@ func TestAnIdleRelayLeavesAServerThatHasBecomeReadOnly(t *testing.T) {
 	defer s.close()
 	require.NoError(t, s.exec(t.Context(), "switch over", "SET default_transaction_read_only = on"))
 	_, err = s.unpublished(t.Context(), nil)
-	require.ErrorIs(t, err, readonly.ErrReadOnly)
+	require.ErrorIs(t, err, pgsession.ErrReadOnly)
 }

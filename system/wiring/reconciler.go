@@ -10,7 +10,6 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/suppressions"
-	"mailproof/system/internal/providerlist"
 	"mailproof/system/mail"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/feedback"
@@ -25,8 +24,8 @@ func (s Settings) readsList() bool {
 	return s.ProviderLogURL == "" && s.OverResend() && s.ResendList == "on"
 }
 
-func (p Process) listState() providerlist.ListState {
-	return providerlist.ListState{DB: p.Pool, Timeout: p.StatementTimeout}
+func (p Process) listState() reconciler.ListState {
+	return reconciler.ListState{DB: p.Pool, Timeout: p.StatementTimeout}
 }
 
 // providerLog is where the provider says which emails it has, or nil. done closes its connections.

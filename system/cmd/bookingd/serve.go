@@ -16,8 +16,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/booking"
-	"mailproof/system/internal/outcomes"
-	"mailproof/system/internal/pgsettings"
 	"mailproof/system/outbox"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/platform/observe"
@@ -79,10 +77,10 @@ func serve(ctx context.Context, cfg config, log *slog.Logger) error {
 		}, reg)
 		g.Go(func() error { return mails.Run(ctx) })
 		g.Go(func() error { mails.WatchLag(ctx); return nil })
-		outcomesConfig := outcomes.OutcomesConfig{Pool: pool, Timeout: cfg.StatementTimeout, Retention: cfg.OutboxRetention, Log: log}
-		tickets := outcomes.NewOutcomeWatch(outcomesConfig, reg)
+		outcomesConfig := booking.OutcomesConfig{Pool: pool, Timeout: cfg.StatementTimeout, Retention: cfg.OutboxRetention, Log: log}
+		tickets := booking.NewOutcomeWatch(outcomesConfig, reg)
 		g.Go(func() error { tickets.Run(ctx); return nil })
-		g.Go(func() error { outcomes.NewRepeater(outcomesConfig).Run(ctx); return nil })
+		g.Go(func() error { booking.NewRepeater(outcomesConfig).Run(ctx); return nil })
 	}
 	g.Go(func() error { logReady(ctx, thenCheckSettings(ready, pool, log), log); return nil })
 	err = g.Wait()
@@ -162,7 +160,7 @@ func thenCheckSettings(ready func(context.Context) error, pool *pgxpool.Pool, lo
 		}
 		ctx, cancel := context.WithTimeout(ctx, readinessLog)
 		defer cancel()
-		return pgsettings.WarnOfMissing(ctx, pool, log)
+		return pgsession.WarnOfMissing(ctx, pool, log)
 	}
 }
 

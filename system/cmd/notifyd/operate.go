@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery/retention"
-	"mailproof/system/internal/erase"
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
 	"mailproof/system/ops/mailcmd"
@@ -49,8 +48,8 @@ func mailCommands(out io.Writer) []*cobra.Command {
 	}.Commands()
 }
 
-func (s rowStore) Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.EraseReport, error) {
-	return erase.Erase(ctx, s.pool, s.Store, p, erase.EraseOptions{DryRun: dryRun})
+func (s rowStore) Erase(ctx context.Context, p retention.Person, dryRun bool) (retention.EraseReport, error) {
+	return retention.Erase(ctx, s.pool, s.Store, p, retention.EraseOptions{DryRun: dryRun})
 }
 
 func withPurger(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, mailcmd.Purge) error) error {

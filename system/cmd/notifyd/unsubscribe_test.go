@@ -18,8 +18,8 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/retention"
 	"mailproof/system/intake/campaign"
-	"mailproof/system/internal/erase"
 )
 
 // linkIn returns the link to unsubscribe of the email that the mail server has under a key.
@@ -146,11 +146,11 @@ func TestEraseLeavesNothingAndSendsNothingAgain(t *testing.T) {
 	p.exec(`INSERT INTO notification_attachments VALUES ($1, 1, 'a.txt', 'text/plain', 'Zebedee')`, ticket.DedupeKey)
 	require.Len(t, p.rowsWith("Zebedee"), 7)
 
-	var report, dry erase.EraseReport
+	var report, dry retention.EraseReport
 	p.dlq(&dry, "erase", reader(0), "--dry-run")
-	require.Equal(t, erase.EraseReport{Messages: 4, Cancelled: 1, ParkedEvents: 1, Alerts: 1, AuditEntries: 1, ProviderReports: 1, DryRun: true}, dry)
+	require.Equal(t, retention.EraseReport{Messages: 4, Cancelled: 1, ParkedEvents: 1, Alerts: 1, AuditEntries: 1, ProviderReports: 1, DryRun: true}, dry)
 	p.dlq(&report, "erase", reader(0))
-	require.Equal(t, erase.EraseReport{Messages: 4, Cancelled: 1, ParkedEvents: 1, Alerts: 1, AuditEntries: 1, ProviderReports: 1}, report)
+	require.Equal(t, retention.EraseReport{Messages: 4, Cancelled: 1, ParkedEvents: 1, Alerts: 1, AuditEntries: 1, ProviderReports: 1}, report)
 
 	// None of these brings the person back.
 	require.Equal(t, http.StatusOK, n.click(link))

@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"time"
 
-	"mailproof/system/internal/groupoffsets"
+	"mailproof/system/platform/kafka/kafkaclient"
 	"mailproof/system/platform/retry"
 )
 
@@ -38,7 +38,7 @@ type offsets interface {
 	// ping returns nil if any broker knows the topic. The offsets need certain brokers, and a cluster takes about 10 s to
 	// replace one that has died.
 	ping(context.Context) error
-	partitions(context.Context) ([]groupoffsets.Partition, error)
+	partitions(context.Context) ([]kafkaclient.Partition, error)
 	// committed leaves out the partitions without a commit.
 	committed(context.Context) (map[int32]int64, error)
 }
@@ -119,7 +119,7 @@ func ping(ctx context.Context, source offsets, pings chan<- struct{}) {
 
 // poll sends samples until ctx ends. It reads the end offsets once, so later events do not prolong the wait.
 func poll(ctx context.Context, source offsets, samples chan<- sample) {
-	var partitions []groupoffsets.Partition
+	var partitions []kafkaclient.Partition
 	for ctx.Err() == nil {
 		var committed map[int32]int64
 		var err error
@@ -137,7 +137,7 @@ func poll(ctx context.Context, source offsets, samples chan<- sample) {
 }
 
 // countUnread counts a partition without a commit from its start.
-func countUnread(partitions []groupoffsets.Partition, committed map[int32]int64) (unread int64) {
+func countUnread(partitions []kafkaclient.Partition, committed map[int32]int64) (unread int64) {
 	for _, p := range partitions {
 		next := max(p.Start, p.Committed, committed[p.Partition])
 		unread += max(p.End-next, 0)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/internal/groupoffsets"
+	"mailproof/system/platform/kafka/kafkaclient"
 )
 
 // errNoLeader fails the requests for offsets, but no ping.
@@ -31,13 +31,13 @@ func (g growingTopic) ping(context.Context) error {
 	return err
 }
 
-func (g growingTopic) partitions(context.Context) ([]groupoffsets.Partition, error) {
+func (g growingTopic) partitions(context.Context) ([]kafkaclient.Partition, error) {
 	next, err := g.commitAt(g.second())
 	if err != nil {
 		return nil, err
 	}
-	emptied := groupoffsets.Partition{Partition: 1, Start: 7, Committed: -1, End: 7}
-	return []groupoffsets.Partition{{Start: 100, Committed: next, End: 200 + 10*g.second()}, emptied}, nil
+	emptied := kafkaclient.Partition{Partition: 1, Start: 7, Committed: -1, End: 7}
+	return []kafkaclient.Partition{{Start: 100, Committed: next, End: 200 + 10*g.second()}, emptied}, nil
 }
 
 func (g growingTopic) committed(context.Context) (map[int32]int64, error) {

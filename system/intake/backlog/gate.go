@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"mailproof/system/internal/groupoffsets"
+	"mailproof/system/platform/kafka/kafkaclient"
 	"mailproof/system/platform/retry"
 )
 
@@ -22,7 +22,7 @@ const (
 // stableOffsets is what a [Gate] needs of Kafka. Its partitions end at their first open transaction.
 type stableOffsets interface {
 	// read fails when Kafka has given no offsets within the limits of this package.
-	read(context.Context) ([]groupoffsets.Partition, error)
+	read(context.Context) ([]kafkaclient.Partition, error)
 	skipAborted(ctx context.Context, partition int32, next int64) (int64, error)
 	// disconnect lets the next call use new connections.
 	disconnect()
@@ -195,7 +195,7 @@ func (g *Gate) holdAll() {
 }
 
 // watchStall takes the partitions that hold up the oldest reading.
-func (g *Gate) watchStall(ctx context.Context, behind []groupoffsets.Partition) {
+func (g *Gate) watchStall(ctx context.Context, behind []kafkaclient.Partition) {
 	var unread int64
 	for _, p := range behind {
 		unread += p.Lag
@@ -219,7 +219,7 @@ func (g *Gate) watchStall(ctx context.Context, behind []groupoffsets.Partition) 
 }
 
 // findAborted stops at the first partition that has something to read, because the emails wait for that in any case.
-func (g *Gate) findAborted(ctx context.Context, behind []groupoffsets.Partition) error {
+func (g *Gate) findAborted(ctx context.Context, behind []kafkaclient.Partition) error {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	if g.aborted == nil {
@@ -243,7 +243,7 @@ func (g *Gate) findAborted(ctx context.Context, behind []groupoffsets.Partition)
 }
 
 // applyAborted counts the offsets that have nothing to read as committed.
-func (g *Gate) applyAborted(partitions []groupoffsets.Partition) {
+func (g *Gate) applyAborted(partitions []kafkaclient.Partition) {
 	for i, p := range partitions {
 		if known, ok := g.aborted[p.Partition]; ok && known.from == p.Next() {
 			partitions[i].Committed = known.to

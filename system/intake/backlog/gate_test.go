@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"mailproof/system/internal/groupoffsets"
+	"mailproof/system/platform/kafka/kafkaclient"
 	"mailproof/system/platform/retry"
 )
 
@@ -308,9 +308,9 @@ func TestALongWaitKeepsItsOldestReadingAndCoversTheNewestEmail(t *testing.T) {
 	var pending readings
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
 	for second := int64(1); second <= last; second++ {
-		pending.add(at(second), []groupoffsets.Partition{{End: second}})
+		pending.add(at(second), []kafkaclient.Partition{{End: second}})
 		require.LessOrEqual(t, len(pending), maxReadings)
 	}
-	require.Equal(t, at(1), pending.takeReached([]groupoffsets.Partition{{Committed: 1, End: last}}))
-	require.Equal(t, at(last), pending.takeReached([]groupoffsets.Partition{{Committed: last, End: last}}))
+	require.Equal(t, at(1), pending.takeReached([]kafkaclient.Partition{{Committed: 1, End: last}}))
+	require.Equal(t, at(last), pending.takeReached([]kafkaclient.Partition{{Committed: last, End: last}}))
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/system/internal/groupoffsets"
 	"mailproof/system/platform/kafka/kafkaclient"
 )
 
@@ -58,10 +57,10 @@ func (g Group) connect() (brokerOffsets, error) {
 	if err != nil {
 		return brokerOffsets{}, fmt.Errorf("kafka client: %w", err)
 	}
-	return brokerOffsets{groupoffsets.GroupReader{Client: client, Group: g.Name, Topic: g.Topic}}, nil
+	return brokerOffsets{kafkaclient.GroupReader{Client: client, Group: g.Name, Topic: g.Topic}}, nil
 }
 
-type brokerOffsets struct{ groupoffsets.GroupReader }
+type brokerOffsets struct{ kafkaclient.GroupReader }
 
 // close returns at once, because no email must wait for it.
 func (o brokerOffsets) close() { go o.Client.Close() }
@@ -74,7 +73,7 @@ func (o brokerOffsets) ping(ctx context.Context) error {
 	return topics.Error()
 }
 
-func (o brokerOffsets) partitions(ctx context.Context) ([]groupoffsets.Partition, error) {
+func (o brokerOffsets) partitions(ctx context.Context) ([]kafkaclient.Partition, error) {
 	return o.Partitions(ctx)
 }
 

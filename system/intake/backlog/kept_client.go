@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"mailproof/system/internal/groupoffsets"
+	"mailproof/system/platform/kafka/kafkaclient"
 	"mailproof/system/platform/retry"
 )
 
@@ -18,7 +18,7 @@ type keptClient struct {
 	source *brokerOffsets // nil while it has no client
 }
 
-func (k *keptClient) read(ctx context.Context) ([]groupoffsets.Partition, error) {
+func (k *keptClient) read(ctx context.Context) ([]kafkaclient.Partition, error) {
 	return k.ask(ctx, func(source brokerOffsets) offsets { return source })
 }
 
@@ -32,12 +32,12 @@ func (k *keptClient) askLeaders(ctx context.Context) error {
 // which a new cluster takes seconds to set up.
 type leadersOnly struct{ brokerOffsets }
 
-func (l leadersOnly) partitions(ctx context.Context) ([]groupoffsets.Partition, error) {
+func (l leadersOnly) partitions(ctx context.Context) ([]kafkaclient.Partition, error) {
 	_, err := l.Ends(ctx)
 	return nil, err
 }
 
-func (k *keptClient) ask(ctx context.Context, view func(brokerOffsets) offsets) ([]groupoffsets.Partition, error) {
+func (k *keptClient) ask(ctx context.Context, view func(brokerOffsets) offsets) ([]kafkaclient.Partition, error) {
 	if k.source != nil {
 		limited, cancel := context.WithTimeout(ctx, keptTimeout)
 		defer cancel()
@@ -72,10 +72,10 @@ func (k *keptClient) disconnect() {
 }
 
 // awaitOffsets returns the first offsets that Kafka gives, or why it has stopped waiting for them.
-func awaitOffsets(ctx context.Context, source offsets) ([]groupoffsets.Partition, error) {
+func awaitOffsets(ctx context.Context, source offsets) ([]kafkaclient.Partition, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	found := make(chan []groupoffsets.Partition, 1)
+	found := make(chan []kafkaclient.Partition, 1)
 	failures := make(chan error)
 	go func() { // a request to a silent broker can outlast its context
 		for ctx.Err() == nil {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"mailproof/system/internal/groupoffsets"
+	"mailproof/system/platform/kafka/kafkaclient"
 )
 
 // maxReadings limits the memory of a long wait.
@@ -18,7 +18,7 @@ type reading struct {
 
 // unread returns the partitions in which the group has not come to the reading's end. A partition that has become
 // shorter since, or is gone, holds nothing up for the events that it has lost.
-func (r reading) unread(now []groupoffsets.Partition) (behind []groupoffsets.Partition) {
+func (r reading) unread(now []kafkaclient.Partition) (behind []kafkaclient.Partition) {
 	for _, p := range now {
 		p.End = min(p.End, r.ends[p.Partition])
 		p.Lag = p.End - p.Next()
@@ -33,7 +33,7 @@ func (r reading) unread(now []groupoffsets.Partition) (behind []groupoffsets.Par
 type readings []reading
 
 // add takes the ends that were read after dueBy, unless an earlier reading covers that time.
-func (rs *readings) add(dueBy time.Time, partitions []groupoffsets.Partition) {
+func (rs *readings) add(dueBy time.Time, partitions []kafkaclient.Partition) {
 	if count := len(*rs); count > 0 && !dueBy.After((*rs)[count-1].dueBy) {
 		return
 	}
@@ -58,7 +58,7 @@ func (rs *readings) thinOut() {
 
 // takeReached removes the readings that the group has reached, and returns the time of the newest. That is zero if there
 // is none.
-func (rs *readings) takeReached(now []groupoffsets.Partition) (dueBy time.Time) {
+func (rs *readings) takeReached(now []kafkaclient.Partition) (dueBy time.Time) {
 	for len(*rs) > 0 && len((*rs)[0].unread(now)) == 0 {
 		dueBy = (*rs)[0].dueBy
 		*rs = (*rs)[1:]

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/internal/plural"
-	"mailproof/system/internal/words"
 	"mailproof/system/platform/terminal"
 	"mailproof/system/sending/dlq"
 )
@@ -72,7 +71,7 @@ func changeFlags(cmd *cobra.Command, r *dlq.Request) {
 }
 
 func auditFlags(cmd *cobra.Command, r *dlq.Request) {
-	cmd.Flags().StringVar(&r.Actor, "actor", words.Actor(), "who decides this, for the audit")
+	cmd.Flags().StringVar(&r.Actor, "actor", terminal.Actor(), "who decides this, for the audit")
 	cmd.Flags().StringVar(&r.Why, "why", "", "the reason, for the audit; only a replay may leave it out")
 }
 

@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/system/internal/erase"
+	"mailproof/system/delivery/retention"
 )
 
 // Eraser removes one person's data from the database of a service.
 type Eraser interface {
-	Erase(ctx context.Context, p erase.Person, dryRun bool) (erase.EraseReport, error)
+	Erase(ctx context.Context, p retention.Person, dryRun bool) (retention.EraseReport, error)
 }
 
 func (p Program) eraseCommand() *cobra.Command {
@@ -25,7 +25,7 @@ func (p Program) eraseCommand() *cobra.Command {
 		Example: "  $program erase anna@example.test --dry-run\n  $program erase anna@example.test +4915112345678",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			person, err := erase.NewPerson(args)
+			person, err := retention.NewPerson(args)
 			if err != nil {
 				return err
 			}

@@ -14,7 +14,6 @@ import (
 
 	"mailproof/system/delivery/holds"
 	"mailproof/system/delivery/parked"
-	"mailproof/system/internal/words"
 	"mailproof/system/platform/terminal"
 	"mailproof/system/sending/dlq"
 )
@@ -115,7 +114,7 @@ func (p Program) liftCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print which messages would be sent")
-	cmd.Flags().StringVar(&audit.Actor, "actor", words.Actor(), "who decides this, for the audit of a parked cancellation")
+	cmd.Flags().StringVar(&audit.Actor, "actor", terminal.Actor(), "who decides this, for the audit of a parked cancellation")
 	cmd.Flags().StringVar(&audit.Why, "why", "", "the reason; required for a parked cancellation, which is discarded")
 	return cmd
 }

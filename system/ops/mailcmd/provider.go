@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/system/internal/words"
+	"mailproof/system/platform/terminal"
 	"mailproof/system/sending/failover"
 )
 
@@ -40,7 +40,7 @@ func (p Program) providerCommand() *cobra.Command {
 			})
 		},
 	}
-	use.Flags().StringVar(&c.Actor, "actor", words.Actor(), "who decides this, for the audit")
+	use.Flags().StringVar(&c.Actor, "actor", terminal.Actor(), "who decides this, for the audit")
 	use.Flags().StringVar(&c.Reason, "why", "", "the reason, for the audit")
 	cmd.AddCommand(use)
 	return cmd

@@ -18,7 +18,6 @@ import (
 	"mailproof/internal/plural"
 	"mailproof/system/delivery/holds"
 	"mailproof/system/delivery/parked"
-	"mailproof/system/internal/words"
 	"mailproof/system/platform/terminal"
 )
 
@@ -52,7 +51,7 @@ func (s *selection) changes(cmd *cobra.Command, a *parked.Audit, dryRun *bool) {
 	s.flags(cmd)
 	cmd.Flags().BoolVar(&s.all, "all", false, "select all parked events; required without an ID and --reason")
 	cmd.Flags().BoolVar(dryRun, "dry-run", false, "only print what would happen")
-	cmd.Flags().StringVar(&a.Actor, "actor", words.Actor(), "who decides this, for the audit")
+	cmd.Flags().StringVar(&a.Actor, "actor", terminal.Actor(), "who decides this, for the audit")
 	cmd.Flags().StringVar(&a.Why, "why", "", "the reason, for the audit")
 }
 

@@ -8,17 +8,16 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/story"
 	"mailproof/system/ops/trace"
 )
 
 // Tones of an answer or a notice.
 const (
-	good    = story.Good
-	bad     = story.Bad
-	unsure  = story.Unsure
-	waiting = story.Waiting
-	neutral = story.Neutral
+	good    = trace.Good
+	bad     = trace.Bad
+	unsure  = trace.Unsure
+	waiting = trace.Waiting
+	neutral = trace.Neutral
 )
 
 const anotherSucceeded = "Another sending of this message succeeded."
@@ -47,7 +46,7 @@ func summarise(r delivery.Row, m trace.Mail) summary {
 func summariseDeleted(r delivery.Row) summary {
 	a := answer{Tone: neutral, Short: "No", Text: "It was not sent."}
 	if r.Status == delivery.Sent {
-		a = answer{Tone: good, Short: "Sent", Text: "It was sent on " + story.Clock(r.ChangedAt) + "."}
+		a = answer{Tone: good, Short: "Sent", Text: "It was sent on " + trace.Clock(r.ChangedAt) + "."}
 	}
 	a.Text += " Its details, and any bounce, were deleted after the retention."
 	return summary{answer: a, Key: r.DedupeKey, Kind: "Message", Created: cmp.Or(r.CreatedAt, r.ChangedAt), Deleted: true}
@@ -81,8 +80,8 @@ func kindOf(r delivery.Row) string {
 	return kind
 }
 
-func factsOf(r delivery.Row, m trace.Mail) story.Facts {
-	return story.Facts{
+func factsOf(r delivery.Row, m trace.Mail) trace.Facts {
+	return trace.Facts{
 		Row: r, Attempts: m.FailedAttempts, Audit: m.Audit, Reports: m.Reports,
 		DeliveredAt: m.DeliveredAt, DeliveredDespiteBounce: m.DeliveredDespiteBounce,
 	}
@@ -95,14 +94,14 @@ func answerOf(r delivery.Row, m trace.Mail) answer {
 
 // noteHold corrects the answer about an unsettled message that a cancellation holds.
 func (a *answer) noteHold(r delivery.Row) {
-	held := story.Answer{Text: a.Text}
+	held := trace.Answer{Text: a.Text}
 	held.NoteHold(r)
 	a.Text = held.Text
 }
 
 func relative(t time.Time) string {
 	if since := time.Since(t); since >= time.Minute {
-		return story.Span(since) + " ago"
+		return trace.Span(since) + " ago"
 	}
 	return "just now"
 }

@@ -12,7 +12,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/parked"
-	"mailproof/system/internal/erase"
+	"mailproof/system/delivery/retention"
 )
 
 func (s site) cancel(booking string) {
@@ -23,9 +23,9 @@ func (s site) cancel(booking string) {
 
 func (s site) erase(addresses ...string) {
 	s.t.Helper()
-	person, err := erase.NewPerson(addresses)
+	person, err := retention.NewPerson(addresses)
 	require.NoError(s.t, err)
-	_, err = erase.Erase(s.t.Context(), s.db, s.store, person, erase.EraseOptions{})
+	_, err = retention.Erase(s.t.Context(), s.db, s.store, person, retention.EraseOptions{})
 	require.NoError(s.t, err)
 }
 

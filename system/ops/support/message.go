@@ -14,7 +14,6 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/holds"
-	"mailproof/system/internal/story"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/sending/dlq"
@@ -77,7 +76,7 @@ func (p *page) messageIn(ctx context.Context, state, key, done string) (screen, 
 	sendings, err := p.store.Sendings(ctx, key)
 	i := slices.IndexFunc(sendings, func(r delivery.Row) bool { return r.DedupeKey == key })
 	if i < 0 {
-		return problem(http.StatusNotFound, "No message has this key", "Finished messages are deleted after "+story.Span(p.Retention)+"."), err
+		return problem(http.StatusNotFound, "No message has this key", "Finished messages are deleted after "+trace.Span(p.Retention)+"."), err
 	}
 	r := sendings[i]
 	traced, err := trace.Tracer{Store: p.store, Audit: dlq.Audit{DB: p.Pool}, Reports: resendhook.Reports{DB: p.Pool}}.Mail(ctx, r)
@@ -143,7 +142,7 @@ func (m *message) addRemarks(r delivery.Row, traced trace.Mail, suppression stri
 		m.Remarks = append(m.Remarks, suppression)
 	}
 	if i := slices.IndexFunc(m.Others, func(s summary) bool { return s.Tone == good }); i >= 0 && m.Tone != good {
-		m.Remarks = append([]string{"About this sending: " + strings.Replace(m.Text, story.AskRecipient, "", 1)}, m.Remarks...)
+		m.Remarks = append([]string{"About this sending: " + strings.Replace(m.Text, trace.AskRecipient, "", 1)}, m.Remarks...)
 		m.answer = answer{Tone: good, Short: m.Others[i].Short, Text: anotherSucceeded + " " + m.Others[i].Text}
 	}
 }

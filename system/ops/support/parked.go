@@ -10,7 +10,7 @@ import (
 
 	"mailproof/system/delivery/holds"
 	"mailproof/system/delivery/parked"
-	"mailproof/system/internal/search"
+	"mailproof/system/ops/trace"
 )
 
 // event is a parked event without its body.
@@ -48,7 +48,7 @@ func (p *page) parkedRows(ctx context.Context, after int64, limit int) ([]parked
 }
 
 // eventsAbout returns a page of the open and the discarded events that a search finds.
-func (p *page) eventsAbout(ctx context.Context, q search.Query) (events []event, more bool, err error) {
+func (p *page) eventsAbout(ctx context.Context, q trace.Query) (events []event, more bool, err error) {
 	if p.Parked == nil {
 		return nil, false, nil
 	}

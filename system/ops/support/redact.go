@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/system/internal/story"
+	"mailproof/system/ops/trace"
 )
 
 // A reply may quote any part of a message, cut short, encoded or spaced out, so nobody can list what to
@@ -64,7 +64,7 @@ func quoteOf(reply string, payload []byte) quote {
 
 // redact returns what is safe to show of a text by a server, a provider or a parser. payload may be nil.
 func redact(text string, payload []byte) string {
-	text = story.WithoutStage(text)
+	text = trace.WithoutStage(text)
 	for _, value := range valuesOf(payload) { // a passphrase may consist of known words
 		text = strings.ReplaceAll(text, value, hidden)
 	}

@@ -15,8 +15,6 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/copies"
 	"mailproof/system/delivery/holds"
-	"mailproof/system/internal/search"
-	"mailproof/system/internal/story"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/sending/dlq"
@@ -98,7 +96,7 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 			m.Audit, err = dlq.Audit{DB: p.Pool}.Of(ctx, r.ID)
 		}
 		if err == nil && (r.Status == delivery.Dead || r.Status == delivery.Sent) {
-			m.FailedAttempts, err = story.AttemptsOf(ctx, p.db, r.ID)
+			m.FailedAttempts, err = trace.AttemptsOf(ctx, p.db, r.ID)
 		}
 		var held []holds.Summary
 		if err == nil && !r.Status.Settled() {
@@ -118,7 +116,7 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 		s := summarise(r, m)
 		s.TicketCancelled = cancelled && r.Status.Settled() && r.Status != delivery.Cancelled
 		if arrived {
-			s.Text = strings.Replace(s.Text, story.AskRecipient, " "+anotherSucceeded, 1)
+			s.Text = strings.Replace(s.Text, trace.AskRecipient, " "+anotherSucceeded, 1)
 		}
 		if len(held) > 0 {
 			s.noteHold(r)
@@ -128,8 +126,8 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 	return all, nil
 }
 
-func (p *page) search(ctx context.Context, q search.Query, after string) (screen, error) {
-	l, err := p.list(ctx, url.Values{"q": {q.Text}}, after, search.SearchSQL, q.Args()...)
+func (p *page) search(ctx context.Context, q trace.Query, after string) (screen, error) {
+	l, err := p.list(ctx, url.Values{"q": {q.Text}}, after, trace.SearchSQL, q.Args()...)
 	if err == nil && after == "" {
 		err = p.addContext(ctx, q, &l)
 	}
@@ -140,7 +138,7 @@ func (p *page) search(ctx context.Context, q search.Query, after string) (screen
 }
 
 // addContext adds what explains a missing message: a parked event, a suppression, or the retention.
-func (p *page) addContext(ctx context.Context, q search.Query, l *list) (err error) {
+func (p *page) addContext(ctx context.Context, q trace.Query, l *list) (err error) {
 	l.Parked, l.MoreParked, err = p.eventsAbout(ctx, q)
 	if err != nil {
 		return err
@@ -178,7 +176,7 @@ func (p *page) suppression(ctx context.Context, recipient string) (string, error
 		return "", err
 	}
 	text := fmt.Sprintf("This address has had no marketing since %s, because %s. Other emails are still sent to it.",
-		story.Clock(s.Since), suppressionReasons[s.Reason])
+		trace.Clock(s.Since), suppressionReasons[s.Reason])
 	if !slices.Contains(p.Lanes, contract.Marketing) { // monolithd has no such command
 		return text, nil
 	}

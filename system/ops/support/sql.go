@@ -9,7 +9,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/copies"
-	"mailproof/system/internal/search"
+	"mailproof/system/ops/trace"
 	"mailproof/system/sending/sms"
 )
 
@@ -76,7 +76,7 @@ SELECT ` + parkedColumns + ` FROM parked_events WHERE decided_at IS NULL AND id 
 	// The booking ($3) of a cancellation may have been only in its headers.
 	sqlParkedAbout = `-- parked_about
 SELECT ` + parkedColumns + ` FROM parked_events
-WHERE id = ANY(ARRAY(` + search.ParkedSQL + `
+WHERE id = ANY(ARRAY(` + trace.ParkedSQL + `
   UNION ALL
   SELECT id FROM parked_events WHERE booking_id = $3 AND decided_at IS NULL))
   AND decision IS DISTINCT FROM 'replayed'

@@ -12,7 +12,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/search"
+	"mailproof/system/ops/trace"
 	"mailproof/system/platform/pgsession"
 	"mailproof/system/testkit/explaintest"
 )
@@ -71,8 +71,8 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	for _, from := range []position{parsePosition(""), {At: time.Now().Add(-time.Duration(rows/2) * time.Second)}} {
 		paging := []any{from.At, from.ID, pageSize + 1}
 		for _, typed := range []string{"Guest7@example.test", "guest8@example.test", "monitor@example.test", "0151 10000005", "7", "ticket:7"} {
-			args := append(paging, search.ParseQuery(typed).Args()...)
-			found, err := collect[position](t.Context(), e, search.SearchSQL, args...)
+			args := append(paging, trace.ParseQuery(typed).Args()...)
+			found, err := collect[position](t.Context(), e, trace.SearchSQL, args...)
 			require.NoError(t, err)
 			require.NotEmpty(t, found, typed)
 		}
@@ -85,7 +85,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	e.Explain("handled", sqlHandled, "ticket:11", "olga", "they called")
 	e.Explain("parked", sqlParked, 0, pageSize+1)
 	for _, typed := range []string{"b100", "Guest100@example.test", "0151 10000100"} {
-		found, err := collect[parkedRow](t.Context(), e, sqlParkedAbout, append(search.ParseQuery(typed).ParkedArgs(), typed, pageSize+1)...)
+		found, err := collect[parkedRow](t.Context(), e, sqlParkedAbout, append(trace.ParseQuery(typed).ParkedArgs(), typed, pageSize+1)...)
 		require.NoError(t, err)
 		require.Len(t, found, 1, typed)
 	}

@@ -26,9 +26,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/parked"
-	"mailproof/system/internal/search"
-	"mailproof/system/internal/story"
 	"mailproof/system/ops/readiness"
+	"mailproof/system/ops/trace"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/sending/dlq"
 	"mailproof/system/sending/failover"
@@ -72,7 +71,7 @@ type page struct {
 var files embed.FS
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
-	"clock": story.Clock, "relative": relative, "span": story.Span, "join": strings.Join,
+	"clock": trace.Clock, "relative": relative, "span": trace.Span, "join": strings.Join,
 }).ParseFS(files, "page.html"))
 
 // Handler serves everything below /support/.
@@ -153,7 +152,7 @@ func (p *page) route(r *http.Request) (screen, error) {
 	}
 	switch route {
 	case "GET ":
-		if q := search.ParseQuery(form.Get("q")); q.Text != "" {
+		if q := trace.ParseQuery(form.Get("q")); q.Text != "" {
 			return p.search(ctx, q, form.Get("after"))
 		}
 		return p.overview(ctx)

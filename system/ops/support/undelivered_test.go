@@ -8,7 +8,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/story"
+	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/httpserver"
 )
@@ -134,13 +134,13 @@ func TestNobodyLooksForAnUnknownEmailAfterItsCopyArrived(t *testing.T) {
 	s := newSite(t)
 	s.add("ticket:1", "anna@example.test", "")
 	s.attempt("ticket:1", delivery.Unknown, "")
-	require.Contains(t, s.get("unknown").text(), story.AskRecipient)
+	require.Contains(t, s.get("unknown").text(), trace.AskRecipient)
 	s.click("ticket:1", "send-again")
 	require.NotContains(t, s.get("unknown").text(), "anna@example.test", "the copy replaces it")
 	s.attempt("ticket:1:resend:1", delivery.Sent, "")
 	for _, screen := range []response{s.search("anna@example.test"), s.open("ticket:1")} {
 		require.Contains(t, screen.text(), anotherSucceeded)
-		require.NotContains(t, screen.text(), story.AskRecipient)
+		require.NotContains(t, screen.text(), trace.AskRecipient)
 	}
 }
 

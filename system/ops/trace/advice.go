@@ -7,16 +7,14 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/search"
-	"mailproof/system/internal/story"
 )
 
 // advise returns the commands that fit the states. A message that waits or has arrived needs none.
-func advise(s Report) []story.Advice {
+func advise(s Report) []Advice {
 	if len(s.Mails) == 0 {
 		return adviseOnMissing(s)
 	}
-	var all []story.Advice
+	var all []Advice
 	for _, m := range s.Mails {
 		if m.discarded || m.Erased || isSentAgain(s, m) {
 			continue
@@ -27,7 +25,7 @@ func advise(s Report) []story.Advice {
 				key, _, _ = strings.Cut(key, again)
 			}
 			command = s.program() + " " + strings.Replace(command, "KEY", shellWord(key), 1)
-			all = append(all, story.Advice{Key: m.DedupeKey, Text: text, Command: command})
+			all = append(all, Advice{Key: m.DedupeKey, Text: text, Command: command})
 		}
 		switch status := delivery.Status(m.Status); {
 		case status == delivery.Unknown:
@@ -41,7 +39,7 @@ func advise(s Report) []story.Advice {
 		case status == delivery.Dead:
 			add("Once the cause is fixed, send it:", `dlq replay --key KEY --why "the cause is fixed"`)
 			add("If it cannot be fixed, as with a wrong address, discard it:", `dlq discard --key KEY --why "it cannot be delivered"`)
-		case m.tone == story.Bad && contract.MailType(m.Type) != contract.Marketing: // it bounced or expired
+		case m.tone == Bad && contract.MailType(m.Type) != contract.Marketing: // it bounced or expired
 			add("If the address works and the message is still useful:", `send-again KEY --why "it did not arrive"`)
 		}
 	}
@@ -58,16 +56,16 @@ func isSentAgain(s Report, m Mail) bool {
 
 var ticketKey = regexp.MustCompile(`^ticket:(.+?)(:v\d+)?(:sms)?(:resend:\d+)?$`)
 
-func adviseOnMissing(s Report) []story.Advice {
-	if s.monolith || search.ParseQuery(s.Asked).Address != "" {
+func adviseOnMissing(s Report) []Advice {
+	if s.monolith || ParseQuery(s.Asked).Address != "" {
 		return nil
 	}
-	parked := story.Advice{Text: "To see whether its event could not be handled:", Command: "notifyd parked list"}
+	parked := Advice{Text: "To see whether its event could not be handled:", Command: "notifyd parked list"}
 	if contract.IsRequestKey(s.Asked) || strings.HasPrefix(s.Asked, "campaign:") {
-		return []story.Advice{parked}
+		return []Advice{parked}
 	}
 	booking := ticketKey.ReplaceAllString(s.Asked, "$1")
-	return []story.Advice{
+	return []Advice{
 		{Text: "To see whether the booking's event was written and published:", Command: "bookingd outbox find -- " + shellWord(booking)},
 		parked,
 	}

@@ -8,7 +8,6 @@ import (
 	"mailproof/internal/plural"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/search"
 )
 
 func explain(s Report) []string {
@@ -27,7 +26,7 @@ func explain(s Report) []string {
 func whyNotFound(s Report) string {
 	deleted := "the email was deleted after " + s.variable("RETENTION")
 	switch {
-	case search.ParseQuery(s.Asked).Address != "":
+	case ParseQuery(s.Asked).Address != "":
 		return "the customer may have given another address, so try their booking. Or " + deleted
 	case s.monolith:
 		return "there is no such order, or " + deleted

@@ -22,8 +22,6 @@ import (
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/copies"
 	"mailproof/system/delivery/holds"
-	"mailproof/system/internal/search"
-	"mailproof/system/internal/story"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/logging"
@@ -51,7 +49,7 @@ type Report struct {
 	Mails     []Mail                  `json:"mails"`
 	Timeline  []Moment                `json:"timeline"`
 	Findings  []string                `json:"findings"`
-	Advice    []story.Advice          `json:"advice,omitempty"`
+	Advice    []Advice                `json:"advice,omitempty"`
 
 	monolith bool
 }
@@ -91,9 +89,9 @@ type Mail struct {
 	Answer string `json:"answer"`
 	Copies string `json:"copies,omitempty"`
 	// FailedAttempts are the first and the latest attempts that did not succeed.
-	FailedAttempts []story.Attempt `json:"failed_attempts,omitempty"`
+	FailedAttempts []Attempt `json:"failed_attempts,omitempty"`
 
-	steps     []story.Step
+	steps     []Step
 	tone      string
 	policy    delivery.Policy
 	discarded bool
@@ -118,7 +116,7 @@ type Moment struct {
 // If nothing is found, the report says so.
 func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
 	s, err := t.ofKeyOrBooking(ctx, asked)
-	if q := search.ParseQuery(asked); err == nil && len(s.Mails) == 0 && q.IsRecipient() {
+	if q := ParseQuery(asked); err == nil && len(s.Mails) == 0 && q.IsRecipient() {
 		s, err = t.ofRecipient(ctx, q, s)
 	}
 	s.Advice = advise(s)
@@ -126,7 +124,7 @@ func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
 }
 
 // ofRecipient returns none if nothing is found.
-func (t Tracer) ofRecipient(ctx context.Context, q search.Query, none Report) (Report, error) {
+func (t Tracer) ofRecipient(ctx context.Context, q Query, none Report) (Report, error) {
 	ids, err := q.Newest(ctx, t.Audit.DB, most)
 	if err != nil || len(ids) == 0 {
 		return none, err
@@ -239,14 +237,14 @@ func (t Tracer) Mail(ctx context.Context, r delivery.Row) (Mail, error) {
 
 // tell adds the attempts, and the words that the support page has too.
 func (t Tracer) tell(ctx context.Context, r delivery.Row, m *Mail) (err error) {
-	m.FailedAttempts, err = story.AttemptsOf(ctx, t.Audit.DB, r.ID)
+	m.FailedAttempts, err = AttemptsOf(ctx, t.Audit.DB, r.ID)
 	if err != nil {
 		return err
 	}
 	for i, a := range m.FailedAttempts {
 		m.FailedAttempts[i].Reply = logging.Mask(a.Reply)
 	}
-	facts := story.Facts{
+	facts := Facts{
 		Row: r, Attempts: m.FailedAttempts, Audit: m.Audit, Reports: m.Reports,
 		DeliveredAt: m.DeliveredAt, DeliveredDespiteBounce: m.DeliveredDespiteBounce,
 	}
@@ -259,12 +257,12 @@ func (t Tracer) tell(ctx context.Context, r delivery.Row, m *Mail) (err error) {
 		answer.NoteHold(r)
 	}
 	m.Answer = answer.Short + ". " + answer.Text
-	if answer.Tone == story.Bad && answer.Reply != "" {
-		m.Answer += " The reason: " + logging.Mask(story.WithoutStage(answer.Reply))
+	if answer.Tone == Bad && answer.Reply != "" {
+		m.Answer += " The reason: " + logging.Mask(WithoutStage(answer.Reply))
 	}
 	m.tone = answer.Tone
 	m.policy = t.Store.PolicyOf(r.Type)
-	m.Copies = story.Copies(r, m.policy)
+	m.Copies = Copies(r, m.policy)
 	if stored := m.storedCopies(); stored > 1 && m.Copies != "" {
 		m.Copies = fmt.Sprintf("They have it more than once: the provider's log has %d copies, because it was sent again after an attempt without a reply.", stored)
 	}
@@ -320,12 +318,12 @@ func timeline(s Report) []Moment {
 		}
 		for _, step := range m.steps {
 			if step.Reply != "" {
-				step.Text += " [" + logging.Mask(story.WithoutStage(step.Reply)) + "]"
+				step.Text += " [" + logging.Mask(WithoutStage(step.Reply)) + "]"
 			}
 			add(&step.At, m.DedupeKey, "%s", step.Text)
 		}
 		for _, a := range m.Alerts {
-			add(&a.CreatedAt, m.DedupeKey, "alert %s: %s", a.Kind, story.WithoutStage(a.Details))
+			add(&a.CreatedAt, m.DedupeKey, "alert %s: %s", a.Kind, WithoutStage(a.Details))
 		}
 		add(m.DeliveredAt, m.DedupeKey, "delivered, reported by the provider")
 		for _, r := range m.Reports {

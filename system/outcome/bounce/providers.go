@@ -17,8 +17,8 @@ import (
 	"strconv"
 	"strings"
 
-	"mailproof/system/internal/jsonfields"
 	"mailproof/system/outcome/feedback"
+	"mailproof/system/platform/httpserver"
 )
 
 // metadataName holds the reference in SendGrid's unique arguments and in Postmark's metadata.
@@ -30,7 +30,7 @@ var errNotJSON = errors.New("the body is not the provider's JSON")
 func decode(body []byte, into any) error {
 	err := json.Unmarshal(body, into)
 	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	isForeignField := ok && jsonfields.RefusedField(wrong) != ""
+	isForeignField := ok && httpserver.RefusedField(wrong) != ""
 	if err == nil || isForeignField {
 		return nil
 	}

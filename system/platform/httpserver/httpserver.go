@@ -30,7 +30,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"mailproof/system/internal/jsonfields"
 	"mailproof/system/platform/httpserver/sendtoken"
 	"mailproof/system/platform/terminal"
 )
@@ -269,7 +268,7 @@ func ReadJSON(body io.Reader, into any) error {
 	}
 	var wrong *json.UnmarshalTypeError
 	if errors.As(err, &wrong) { // its text names types of this program
-		err = fmt.Errorf("%s must not be a JSON %s", cmp.Or(jsonfields.RefusedField(wrong), "the body"), wrong.Value)
+		err = fmt.Errorf("%s must not be a JSON %s", cmp.Or(RefusedField(wrong), "the body"), wrong.Value)
 	}
 	return err
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/system/internal/groupoffsets"
 	"mailproof/system/platform/kafka/kafkaclient"
 	"mailproof/system/platform/retry"
 )
@@ -51,13 +50,13 @@ type Progress struct {
 type lag struct {
 	committed int64
 	since     time.Time
-	search    groupoffsets.UnreadSearch
+	search    kafkaclient.UnreadSearch
 }
 
 // Stall is a partition in which events wait, while the group commits nothing.
 type Stall struct {
 	topic     string
-	partition groupoffsets.Partition
+	partition kafkaclient.Partition
 	since     time.Time
 	// cause is why the events cannot be fetched; nil: they can.
 	cause error
@@ -104,7 +103,7 @@ func (p *Progress) Run(ctx context.Context) error {
 		return fmt.Errorf("kafka client: %w", err)
 	}
 	defer client.Close()
-	reader := groupoffsets.GroupReader{Client: client, Group: p.Group, Topic: p.Topic}
+	reader := kafkaclient.GroupReader{Client: client, Group: p.Group, Topic: p.Topic}
 	for {
 		pause := lookEvery
 		err := retry.Safely(func() error { return p.look(ctx, reader) })
@@ -131,7 +130,7 @@ func (p *Progress) noteReading(err error) {
 }
 
 // look changes nothing if Kafka gives no offsets, so that such a failure does not end a stall.
-func (p *Progress) look(ctx context.Context, reader groupoffsets.GroupReader) error {
+func (p *Progress) look(ctx context.Context, reader kafkaclient.GroupReader) error {
 	reading, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
 	partitions, err := reader.Partitions(reading)
@@ -146,7 +145,7 @@ func (p *Progress) look(ctx context.Context, reader groupoffsets.GroupReader) er
 	return nil
 }
 
-func (p *Progress) noteLag(partitions []groupoffsets.Partition) {
+func (p *Progress) noteLag(partitions []kafkaclient.Partition) {
 	lagging := map[int32]*lag{}
 	for _, partition := range partitions {
 		if partition.Lag == 0 {
@@ -162,7 +161,7 @@ func (p *Progress) noteLag(partitions []groupoffsets.Partition) {
 }
 
 // oldestStall takes lag that cannot be fetched for events, because the group cannot fetch it either.
-func (p *Progress) oldestStall(ctx context.Context, reader groupoffsets.GroupReader, partitions []groupoffsets.Partition) error {
+func (p *Progress) oldestStall(ctx context.Context, reader kafkaclient.GroupReader, partitions []kafkaclient.Partition) error {
 	ctx, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
 	var oldest *Stall

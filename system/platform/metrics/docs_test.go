@@ -14,7 +14,6 @@ import (
 
 	"mailproof/internal/docgen"
 	"mailproof/system/booking"
-	"mailproof/system/internal/outcomes"
 	"mailproof/system/outbox"
 	"mailproof/system/outcome/readerwatch"
 	"mailproof/system/platform/metrics"
@@ -35,7 +34,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 	bookingd.MustRegister(observe.Pool("booking_", "main", nil), outbox.NewCollector(nil, nil))
 	booking.NewAPI(nil, bookingd, slog.Default())
 	booking.NewMailEvents(booking.MailEventsConfig{Log: slog.Default()}, bookingd)
-	outcomes.NewOutcomeWatch(outcomes.OutcomesConfig{}, bookingd)
+	booking.NewOutcomeWatch(booking.OutcomesConfig{}, bookingd)
 	docgen.Block(t, page, "bookingd", table(t, bookingd))
 }
 

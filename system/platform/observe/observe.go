@@ -21,7 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/system/internal/groupoffsets"
 	"mailproof/system/platform/kafka/kafkaclient"
 )
 
@@ -96,7 +95,7 @@ func (l *Lag) Ask(ctx context.Context) ([]Partition, error) {
 	if err := l.connect(); err != nil {
 		return nil, err
 	}
-	read, err := groupoffsets.GroupReader{Client: l.client, Group: l.Group, Topic: l.Topic}.Partitions(ctx)
+	read, err := kafkaclient.GroupReader{Client: l.client, Group: l.Group, Topic: l.Topic}.Partitions(ctx)
 	if err != nil {
 		return nil, err
 	}

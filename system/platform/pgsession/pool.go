@@ -10,8 +10,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
-
-	"mailproof/system/internal/pgsettings"
 )
 
 const connectLimit = 5 * time.Second
@@ -77,7 +75,7 @@ func setUnlessShared(c *pgconn.Config, settings map[string]string) func(context.
 		if shared, err := isShared(ctx, conn.PgConn()); shared || err != nil {
 			return err
 		}
-		if err := pgsettings.ApplyRequired(ctx, conn.PgConn()); err != nil {
+		if err := ApplyRequired(ctx, conn.PgConn()); err != nil {
 			return err
 		}
 		return Set(ctx, conn.PgConn(), settings)

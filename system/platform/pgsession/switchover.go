@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"mailproof/system/internal/readonly"
 )
 
 const (
@@ -22,8 +20,8 @@ const (
 func isUsable(ctx context.Context, conn *pgx.Conn) (bool, error) {
 	data := conn.PgConn().CustomData()
 	until, usedBefore := data[readOnlyUntil].(time.Time)
-	err := readonly.CheckWritable(ctx, conn.PgConn())
-	readOnly := errors.Is(err, readonly.ErrReadOnly)
+	err := CheckWritable(ctx, conn.PgConn())
+	readOnly := errors.Is(err, ErrReadOnly)
 	if err != nil && !readOnly {
 		if usedBefore {
 			return false, nil // the pool tries another connection, as after a failed ping

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"mailproof/system/internal/pause"
+	"mailproof/system/sending/sms"
 )
 
 // failingProbeGap is the time between two SMS while accepted SMS keep failing. Each such probe may be lost.
@@ -22,8 +22,8 @@ type failures struct {
 	AccountFailedAt instant `json:",omitempty"` // the last failure of an email; 0 after accountPause
 	LastProbe       instant `json:",omitempty"` // the last email that was sent in such a pause
 
-	Failing   pause.Run     `json:",omitzero"` // with an error that holds for every country
-	Countries pause.Regions `json:",omitempty"`
+	Failing   sms.Run     `json:",omitzero"` // with an error that holds for every country
+	Countries sms.Regions `json:",omitempty"`
 }
 
 func (f *failures) expire(now instant) {
@@ -31,7 +31,7 @@ func (f *failures) expire(now instant) {
 		f.AccountFailedAt = 0
 	}
 	if f.Countries.Expire(now); f.Failing.Over(now) {
-		f.Failing = pause.Run{}
+		f.Failing = sms.Run{}
 	}
 }
 
@@ -40,7 +40,7 @@ func (f *failures) record(e event) {
 	case accountFailed:
 		f.AccountFailedAt = max(f.AccountFailedAt, e.at)
 	case delivered:
-		f.Failing = pause.Run{}
+		f.Failing = sms.Run{}
 		delete(f.Countries, e.to.Region)
 	case senderFailed:
 		f.Failing.Fail(e.at, e.to.Hash)
@@ -68,7 +68,7 @@ func (b *Budget) DeliveredTo(recipient string) { b.note(delivered, recipient) }
 func (b *Budget) note(kind Kind, recipient string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.events = append(b.events, event{Reply: Reply{Kind: kind}, at: b.clock(), to: pause.DestinationOf(recipient)})
+	b.events = append(b.events, event{Reply: Reply{Kind: kind}, at: b.clock(), to: sms.DestinationOf(recipient)})
 	b.kick()
 }
 
@@ -78,7 +78,7 @@ func (b *Budget) Admit(recipient string) (wait time.Duration) {
 	if !b.cfg.SMS {
 		return 0
 	}
-	to := pause.DestinationOf(recipient)
+	to := sms.DestinationOf(recipient)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	known, now := failures{Countries: maps.Clone(b.view.Countries)}, b.clock()

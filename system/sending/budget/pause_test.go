@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/internal/pause"
+	"mailproof/system/sending/sms"
 )
 
 func TestPauseReasonNamesWhatWaits(t *testing.T) {
@@ -25,8 +25,8 @@ func TestPauseReasonNamesWhatWaits(t *testing.T) {
 	b.view.ClosedAt, b.view.ThrottledAt = now-time.Hour, now-time.Hour
 	require.Empty(t, b.PauseReason(Ticket), "an idle process does not refresh its view")
 
-	for i := range pause.PauseThreshold {
-		b.view.Countries.Fail(now, pause.DestinationOf(fmt.Sprint("+1415555010", i)))
+	for i := range sms.PauseThreshold {
+		b.view.Countries.Fail(now, sms.DestinationOf(fmt.Sprint("+1415555010", i)))
 	}
 	require.Contains(t, b.PauseReason(Ticket), "paused for +1 US,")
 }
@@ -34,7 +34,7 @@ func TestPauseReasonNamesWhatWaits(t *testing.T) {
 func TestErrorOfUSCarriersDelaysNoCanadian(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{SMS: true})
-		for i := range pause.PauseThreshold {
+		for i := range sms.PauseThreshold {
 			b.CountryFailed(fmt.Sprint("+1415555010", i))
 		}
 		const washington, toronto = "+12025550100", "+14165550100"

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/internal/pause"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/retry"
+	"mailproof/system/sending/sms"
 )
 
 const (
@@ -64,12 +64,12 @@ func (b *Budget) Run(ctx context.Context, to Alerts, m *metrics.Set) {
 		}
 		if s.Failing.Paused() {
 			raise(alerts.SMSFailed, "sender", fmt.Sprintf("SMS to %d numbers in a row failed because of the sender: one is sent every %s until one is delivered, and the others wait",
-				pause.PauseThreshold, failingProbeGap))
+				sms.PauseThreshold, failingProbeGap))
 		}
 		for country, run := range s.Countries {
 			if run.Paused() {
 				raise(alerts.SMSFailed, "country "+country, fmt.Sprintf("carriers refused the sender for %d numbers in a row: one SMS to %s is sent every %s until one is delivered. Other countries are not affected",
-					pause.PauseThreshold, pause.RegionLabel(country), failingProbeGap))
+					sms.PauseThreshold, sms.RegionLabel(country), failingProbeGap))
 			}
 		}
 		if waiting && s.quotaUsed(b.cfg.Limits) {
@@ -189,7 +189,7 @@ func (b *Budget) PauseReason(class Class) string {
 	var countries []string
 	for country, run := range s.Countries {
 		if run.Paused() {
-			countries = append(countries, pause.RegionLabel(country))
+			countries = append(countries, sms.RegionLabel(country))
 		}
 	}
 	switch slices.Sort(countries); {

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/internal/pause"
 	"mailproof/system/platform/metrics"
+	"mailproof/system/sending/sms"
 )
 
 func TestStatedRateCountsSegments(t *testing.T) {
@@ -33,21 +33,21 @@ func TestRunOfSenderFailuresPausesEveryProcess(t *testing.T) {
 			return request(sender, Ticket, time.Second, Reply{Kind: Accepted})
 		}
 		fail := func(recipients int) {
-			for i := range 2 * pause.PauseThreshold {
+			for i := range 2 * sms.PauseThreshold {
 				receiver.SenderFailed(fmt.Sprint(i % recipients))
 			}
 		}
 		fail(1)
 		require.True(t, sendsFreely(), "one number proves nothing")
-		fail(pause.PauseThreshold)
+		fail(sms.PauseThreshold)
 		require.False(t, sendsFreely())
 		require.Equal(t, 1, raised.count())
 		require.True(t, request(sender, Ticket, failingProbeGap, Reply{Kind: Accepted}))
 		receiver.DeliveredTo("+4915112345678")
 		require.True(t, sendsFreely())
-		fail(pause.PauseThreshold)
+		fail(sms.PauseThreshold)
 		require.False(t, sendsFreely())
-		time.Sleep(pause.RunLifetime)
+		time.Sleep(sms.RunLifetime)
 		require.True(t, sendsFreely(), "no further failure was reported")
 	})
 }
@@ -58,7 +58,7 @@ func TestFailuresInOneCountryPauseOnlyThatCountry(t *testing.T) {
 		cfg, raised := Config{Store: newMemory(), SMS: true}, &observer{alerts: map[alerts.Alert]bool{}}
 		sender, receiver := New(cfg), New(cfg)
 		go sender.Run(t.Context(), raised, metrics.New())
-		for i := range pause.PauseThreshold {
+		for i := range sms.PauseThreshold {
 			receiver.CountryFailed(fmt.Sprint("+1202555010", i))
 		}
 		receiver.DeliveredTo(german)

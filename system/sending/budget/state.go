@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"mailproof/system/internal/pause"
+	"mailproof/system/sending/sms"
 )
 
 // instant is a time of the database's clock, since 1970.
@@ -239,11 +239,11 @@ type event struct {
 	Reply
 	class     Class
 	began, at instant
-	storeBy   instant           // until then the event waits for a write that it can share; by this process's clock
-	gap       time.Duration     // since the previous request
-	waited    bool              // a limit held the request back
-	counted   bool              // by [state.take]
-	to        pause.Destination // of a later report
+	storeBy   instant         // until then the event waits for a write that it can share; by this process's clock
+	gap       time.Duration   // since the previous request
+	waited    bool            // a limit held the request back
+	counted   bool            // by [state.take]
+	to        sms.Destination // of a later report
 }
 
 func (s *state) apply(e event, l Limits) {

@@ -16,10 +16,10 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/wakeup"
-	"mailproof/system/internal/pause"
 	"mailproof/system/mail"
 	"mailproof/system/platform/retry"
 	"mailproof/system/sending/budget"
+	"mailproof/system/sending/sms"
 )
 
 var tooFast = &mail.TransientError{Failure: mail.Failure{
@@ -150,7 +150,7 @@ func TestAPostponedEmailSaysWhyAndOldOnesAreSpaced(t *testing.T) {
 func TestSMSToACountryWhoseCarriersRefuseTheSenderIsNotSent(t *testing.T) {
 	failingFor(t, nil, func(w *world, worker *Worker, handle func(...string) time.Duration) {
 		worker.providers[""].Account = NewAccount(budget.New(budget.Config{SMS: true}))
-		for _, number := range numbered("+141555501#", pause.PauseThreshold) {
+		for _, number := range numbered("+141555501#", sms.PauseThreshold) {
 			worker.providers[""].Account.budget.CountryFailed(number)
 		}
 		require.Zero(w.t, handle(append(numbered("+141555502#", 6), "+4915112345678")...))

@@ -6,10 +6,10 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/internal/pause"
 	"mailproof/system/mail"
 	"mailproof/system/sending/budget"
 	"mailproof/system/sending/scheduler"
+	"mailproof/system/sending/sms"
 )
 
 const (
@@ -119,7 +119,7 @@ func (w *Worker) class() budget.Class {
 
 // factsOf returns what a message or a row says about its email. monolithd's one lane has several types.
 func (w *Worker) factsOf(t contract.MailType, recipient string, age time.Duration) scheduler.Facts {
-	facts := scheduler.Facts{Recipient: recipient, Domain: pause.DestinationOf(recipient).Region, Age: age, Rank: scheduler.Ticket}
+	facts := scheduler.Facts{Recipient: recipient, Domain: sms.DestinationOf(recipient).Region, Age: age, Rank: scheduler.Ticket}
 	switch {
 	case w.class() == budget.Marketing:
 		facts.Rank = scheduler.Marketing

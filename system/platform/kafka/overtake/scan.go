@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/system/internal/groupoffsets"
 	"mailproof/system/platform/kafka/kafkaclient"
 )
 
@@ -70,8 +69,8 @@ func (s *scan) run(ctx context.Context) (err error) {
 	}
 }
 
-func (s *scan) offsets() groupoffsets.GroupReader {
-	return groupoffsets.GroupReader{Client: s.client, Group: s.cfg.Group, Topic: s.cfg.Topic}
+func (s *scan) offsets() kafkaclient.GroupReader {
+	return kafkaclient.GroupReader{Client: s.client, Group: s.cfg.Group, Topic: s.cfg.Topic}
 }
 
 func (s *scan) begin(ctx context.Context) error {
@@ -97,7 +96,7 @@ func (s *scan) begin(ctx context.Context) error {
 }
 
 // startOffsets returns where the group goes on reading. A partition without a commit is read from its start.
-func startOffsets(partitions []groupoffsets.Partition) (map[int32]int64, error) {
+func startOffsets(partitions []kafkaclient.Partition) (map[int32]int64, error) {
 	start := map[int32]int64{}
 	for _, p := range partitions {
 		switch {

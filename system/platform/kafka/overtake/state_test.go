@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/system/delivery/holds"
-	"mailproof/system/internal/groupoffsets"
+	"mailproof/system/platform/kafka/kafkaclient"
 )
 
 type fields = map[string]any
@@ -225,12 +225,12 @@ func TestMemoryIsLimitedInBytes(t *testing.T) {
 func TestOffsetsInDoubtAreAnError(t *testing.T) {
 	t.Parallel()
 	for committed, want := range map[int64]int64{-1: 10, 10: 10, 15: 15, 20: 20} {
-		start, err := startOffsets([]groupoffsets.Partition{{Start: 10, Committed: committed, End: 20}})
+		start, err := startOffsets([]kafkaclient.Partition{{Start: 10, Committed: committed, End: 20}})
 		require.NoError(t, err)
 		require.Equal(t, want, start[0])
 	}
 	for _, committed := range []int64{9, 21} {
-		_, err := startOffsets([]groupoffsets.Partition{{Start: 10, Committed: committed, End: 20}})
+		_, err := startOffsets([]kafkaclient.Partition{{Start: 10, Committed: committed, End: 20}})
 		require.ErrorContains(t, err, fmt.Sprint(committed))
 	}
 
