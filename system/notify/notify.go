@@ -441,7 +441,7 @@ func build(ctx context.Context, cfg config.Config, log *slog.Logger) (*service, 
 	s.account = worker.NewAccount(s.budget)
 	s.accounts = s.shared().NewAccounts(cfg.MarketingLogin())
 	s.smsOrigins = s.newSMSOrigins()
-	s.memory = worker.NewMemoryLimit(cfg.AttachmentMemory, worker.StoredSizes{Pool: pool})
+	s.memory = worker.NewMemoryLimit(cfg.AttachmentMemory, delivery.Sizes{Pool: pool})
 	s.sampler = newSampler(s)
 	s.wakes = newWakes(s.laneTypes())
 	requests := s.configureRequests()

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"mailproof/system/delivery"
+
 	"golang.org/x/sync/semaphore"
 )
 
@@ -19,6 +21,12 @@ const (
 	// Postponed emails come back turnGap apart, so that many of them do not keep the database busy.
 	firstTurn, turnGap = 500 * time.Millisecond, 15 * time.Millisecond
 )
+
+// Sizes is what the limit needs of [delivery.Sizes].
+type Sizes interface {
+	// Size returns the bytes of a row's attachments, and whether its rendered email is stored.
+	Size(ctx context.Context, row delivery.Row) (files int64, rendered bool, err error)
+}
 
 // MemoryLimit limits the bytes that one process holds for emails with large attachments. Its lanes share it, and a
 // quarter is kept for urgent emails.
