@@ -10,8 +10,8 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/apptest/traits"
 	"mailproof/harness/evidence"
 )
 
@@ -22,11 +22,11 @@ func FaultsOf(file application.File) []Fault {
 
 // lacks returns the field that a fault needs, if the file does not have it.
 func (f *Fault) lacks(file application.File) string {
-	declared := map[traits.Field]bool{
-		traits.Cancel:     file.Cancel != "",
-		traits.Flood:      file.Flood != "",
-		traits.Idempotent: yes(file.Idempotent),
-		traits.Returning:  yes(file.Returning),
+	declared := map[faults.Field]bool{
+		faults.FieldCancel:     file.Cancel != "",
+		faults.FieldFlood:      file.Flood != "",
+		faults.FieldIdempotent: yes(file.Idempotent),
+		faults.FieldReturning:  yes(file.Returning),
 	}
 	if field := f.traits().Field; !declared[field] {
 		return string(field)

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // maxFreshCopies is how often a fault goes on after the application has stopped sending.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // deadPace decides how bad-address goes on after its first rejection.
@@ -105,7 +105,7 @@ func (t *trial) addDeadAddresses(ctx context.Context, f *Fault) error {
 		batch = int(t.jobs.Batch.Load())
 	}
 	p, site := newDeadPace(len(r.Orders), maxOrders, batch), t.site()
-	site.Application.NextCustomer = func() string { return file.Address(p.customer) }
+	site.NextCustomer = func() string { return file.Address(p.customer) }
 	succeeded, began := true, time.Now()
 	for {
 		switch p.next(succeeded, time.Since(began)) {
@@ -115,8 +115,8 @@ func (t *trial) addDeadAddresses(ctx context.Context, f *Fault) error {
 			began = time.Now()
 		case orderDead:
 			address := file.Address(p.customer)
-			site.Application.RejectsData = p.result.Count == 0
-			err := f.kind.Outage(site, faults.Params{ID: address}).Prepare(ctx) // its rules end with the system
+			site.RejectsData = p.result.Count == 0
+			err := f.kind.Make(site, faults.Params{ID: address}).Prepare(ctx) // its rules end with the system
 			if err != nil {
 				return err
 			}

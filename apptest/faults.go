@@ -11,16 +11,15 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
-	"mailproof/apptest/traits"
+	"mailproof/apptest/faults"
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 )
 
-// Fault is one way to break the system while it sends: an entry of [faults.Catalogue].
+// Fault is one way to break the system while it sends: one of [faults.All].
 type Fault struct {
 	Name, Text string
 	kind       faults.Kind    // zero for a run without a fault
-	schedule   *Schedule      // nil for a fault of the catalogue
+	schedule   *Schedule      // nil for a fault of the table
 	probes     *[]facts.Probe // of a run that measures how long emails work
 	// countsCustomers is true for a fault-free run that only shows whether the last customer gets an email.
 	countsCustomers bool
@@ -36,13 +35,13 @@ type Fault struct {
 
 // Faults lists all of them, in the order in which they are reported.
 func Faults() (all []Fault) {
-	for _, k := range faults.Kinds(faults.InApplications) {
+	for _, k := range faults.All() {
 		all = append(all, Fault{Name: k.Name, Text: k.Text, kind: k})
 	}
 	return all
 }
 
-func (f *Fault) traits() traits.Fault { return traits.Of(f.Name) }
+func (f *Fault) traits() faults.Kind { return faults.Of(f.Name) }
 
 // folder is that of its run, below the folder of the test.
 func (f *Fault) folder() string {
@@ -76,7 +75,7 @@ func choose(only []string) ([]Fault, error) {
 }
 
 // site is the run as faults reach it.
-func (t *trial) site() faults.Site {
+func (t *trial) site() *faults.Application {
 	a := &faults.Application{
 		System: t.System, HTTP: mainChannel(t.tester.usual).HTTP(), Compose: t.tester.File.Compose != "", Seed: t.tester.Seed, Quiet: t.tester.File.Quiet,
 		Usual: addressed(t.tester.usual), Staff: t.tester.model.Staff(), SameCustomers: true, Missing: t.missing,
@@ -94,7 +93,7 @@ func (t *trial) site() faults.Site {
 	a.OneOfSeveral = oneOfSeveral(t.tester.learned)
 	a.Senders = sendersOf(t.tester.learned)
 	t.lendOrders(a)
-	return faults.Site{Application: a}
+	return a
 }
 
 // sendersOf names the processes that have connected to a mail server without a fault.
@@ -117,7 +116,7 @@ func (t *trial) placesOrders(f *Fault) bool {
 		return t.whyNoBacklog(f) == ""
 	case t.tester.File.Order == "", len(shoppers{t}.Addresses()) == 0:
 		return false
-	case f.traits().Family == traits.MailServer && t.tester.model.Delay > 0: // its email comes only after all orders
+	case f.traits().Family == faults.FamilyMailServer && t.tester.model.Delay > 0: // its email comes only after all orders
 		return false
 	}
 	return f.traits().PlacesOrders
@@ -131,15 +130,15 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 		o.Unavailable = nil
 	case len(t.tester.usual) > 0:
 		site := t.site()
-		site.Application.Settled = f.settled
-		site.Application.NoBacklog = t.whyNoBacklog(f) != ""
+		site.Settled = f.settled
+		site.NoBacklog = t.whyNoBacklog(f) != ""
 		if t.placesOrders(f) {
-			t.openDesk(site.Application, 0)
+			t.openDesk(site, 0)
 		}
 		if t.tester.looksForCommits(f) {
-			site.Application.OnChange(t.noteCommit)
+			site.OnChange(t.noteCommit)
 		}
-		o = f.kind.Outage(site, faults.Params{
+		o = f.kind.Make(site, faults.Params{
 			ID: f.Name, Wait: t.tester.workload + t.tester.withinOrStart(), Patience: t.tester.Within, Lasts: t.tester.longFault,
 		})
 	}
@@ -169,7 +168,7 @@ func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove
 	}, nil
 }
 
-// note keeps what a fault has returned, and of its excuses those that the catalogue grants it.
+// note keeps what a fault has returned, and of its excuses those that its row grants it.
 func (e *effect) note(harm evidence.Harm, w faults.Witness, err error) error {
 	switch {
 	case errors.As(err, new(faults.Skipped)), errors.As(err, new(faults.Inapplicable)):

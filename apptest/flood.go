@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/internal/sleep"
 )
 
@@ -26,7 +26,7 @@ const (
 	patience = 3
 )
 
-func (f *Fault) floods() bool { return f.kind.Needs&faults.NeedsFlood != 0 }
+func (f *Fault) floods() bool { return f.kind.Field == faults.FieldFlood }
 
 // flood times some orders, starts the bulk emails, and times as many again. It does not wait for the
 // bulk emails: they end with the run.

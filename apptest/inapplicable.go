@@ -5,15 +5,14 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
-	"mailproof/apptest/traits"
-	"mailproof/harness/faults"
+	"mailproof/apptest/faults"
 )
 
 // ruledOut says why the fault-free runs show that a fault cannot happen, "" if only its own run can tell. It goes by
 // how the application is built. Whether a connection is kept can depend on timing, so idle-closed always gets a run.
 func ruledOut(f Fault, file application.File, l Learned) string {
 	switch f.traits().Needs {
-	case traits.API:
+	case faults.NeedsAPI:
 		var rows []row
 		for _, r := range l.Runs {
 			rows = append(rows, r.Rows...)
@@ -22,13 +21,13 @@ func ruledOut(f Fault, file application.File, l Learned) string {
 			return ""
 		}
 		// These faults look only at the usual emails before they say why.
-		site := faults.Site{Application: &faults.Application{Usual: rows}}
-		return f.kind.Outage(site, faults.Params{}).Unavailable.Error()
-	case traits.SendingChild:
+		site := &faults.Application{Usual: rows}
+		return f.kind.Make(site, faults.Params{}).Unavailable.Error()
+	case faults.NeedsSendingChild:
 		if allSenders(file, l, func(c facts.Connection, _ application.Program) bool { return c.Child == 0 }) {
 			return "no child process sends: each connection came from one of the processes itself"
 		}
-	case traits.SecondSender:
+	case faults.NeedsSecondSender:
 		if allSenders(file, l, func(_ facts.Connection, p application.Program) bool { return p.Ready != "" || p.Single }) {
 			return "there is only one of each process that sends: it has single: yes or ready"
 		}

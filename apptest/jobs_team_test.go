@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/faults"
+	"mailproof/apptest/faults"
 )
 
 func TestTheServicesOfALongFaultWaitSideBySide(t *testing.T) {

@@ -9,11 +9,10 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/apptest/traits"
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 )
 
 // Kills and outages hit twice: with a backlog behind the email, and on the last email. The first shows what becomes of
@@ -28,7 +27,7 @@ const (
 	stragglerWait = 2 * time.Second
 )
 
-func (f *Fault) breaksServices() bool { return f.traits().Family == traits.Services }
+func (f *Fault) breaksServices() bool { return f.traits().Family == faults.FamilyServices }
 
 func (f *Fault) wantsBacklog() bool { return f.schedule == nil && f.traits().Backlog }
 
@@ -196,8 +195,7 @@ func (t *trial) awaitStragglers(ctx context.Context) bool {
 
 // injectAgain returns when the fault and its orders have ended.
 func (t *trial) injectAgain(ctx context.Context, f *Fault) (faults.Witness, error) {
-	site := t.site()
-	a := site.Application
+	a := t.site()
 	t.openDesk(a, t.recovery.next-1)
 	t.desk.purpose = "hits the last email, "
 	a.LastEmail = true
@@ -213,7 +211,7 @@ func (t *trial) injectAgain(ctx context.Context, f *Fault) (faults.Witness, erro
 	if a.NextCustomer() == "" {
 		return faults.Witness{}, faults.Skipped(faults.NoCustomerLeft)
 	}
-	o := f.kind.Outage(site, faults.Params{ID: f.Name + "-last", Wait: t.tester.withinOrStart()})
+	o := f.kind.Make(a, faults.Params{ID: f.Name + "-last", Wait: t.tester.withinOrStart()})
 	if err := o.Prepare(ctx); err != nil {
 		return faults.Witness{}, err
 	}

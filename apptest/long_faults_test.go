@@ -9,9 +9,9 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )

@@ -11,10 +11,10 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/internal/sleep"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/apptest/traits"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
 )
@@ -18,7 +18,7 @@ import (
 // customersOfSteps lists those who are to order again.
 func (t *trial) customersOfSteps() (customers []string) {
 	r := t.snapshot()
-	if !yes(t.tester.File.Returning) || r.Schedule != nil || traits.Of(r.Fault).Family != traits.Steps {
+	if !yes(t.tester.File.Returning) || r.Schedule != nil || faults.Of(r.Fault).Family != faults.FamilySteps {
 		return nil
 	}
 	for _, c := range r.AllCases() {

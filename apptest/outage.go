@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/internal/sleep"
 )
 
@@ -75,7 +75,7 @@ func (t *trial) runOutage(ctx context.Context, f *Fault) error {
 	if len(m.RemindersWithin(first, o.Length)) > 0 && t.orderNext(ctx) && t.await(ctx, m.Within, t.undisturbed) {
 		o.Reminded = first
 	}
-	servers := f.kind.Outage(t.site(), faults.Params{ID: f.Name})
+	servers := f.kind.Make(t.site(), faults.Params{ID: f.Name})
 	if err := during(ctx, servers, func() error { return t.passOutage(ctx, o) }); err != nil {
 		return cmp.Or(context.Cause(ctx), t.run.note(f.kind.Harm, faults.Witness{}, err))
 	}

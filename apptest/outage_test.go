@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/facts"
-	"mailproof/harness/faults"
+	"mailproof/apptest/faults"
 )
 
 func TestOutageThatCannotBePreparedIsOnlyCleanedUp(t *testing.T) {

@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"slices"
 
-	"mailproof/apptest/traits"
+	"mailproof/apptest/faults"
 )
 
 // IsQuick reports whether each quick test has the fault.
-func IsQuick(fault string) bool { return traits.Of(fault).Quick }
+func IsQuick(fault string) bool { return faults.Of(fault).Quick }
 
 // byPriority puts faults into the order in which they run.
-func byPriority(faults []Fault) []Fault {
-	return slices.SortedStableFunc(slices.Values(faults), func(a, b Fault) int {
-		return cmp.Compare(traits.Priority(a.Name), traits.Priority(b.Name))
+func byPriority(all []Fault) []Fault {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b Fault) int {
+		return cmp.Compare(a.traits().Priority, b.traits().Priority)
 	})
 }

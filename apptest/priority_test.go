@@ -102,7 +102,7 @@ func (s samples) timeShare(faults []string) float64 {
 	return part / whole
 }
 
-// derive is the method of package traits. Of faults that show nothing new, those that show most at all come first, and
+// derive is the method behind the priorities of package faults. Of faults that show nothing new, those that show most at all come first, and
 // then the shortest.
 func (s samples) derive() (quick, others []string) {
 	var order []string

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // WithQuickTime returns a Config whose test runs the faults for which [IsQuick] is true, and of the others those that
@@ -17,7 +17,7 @@ func WithQuickTime(c Config, limit time.Duration) Config {
 	return c
 }
 
-// defaultExtra is for a fault without [traits.Fault.Extra].
+// defaultExtra is for a fault without [faults.Kind.Extra].
 const defaultExtra = 5 * time.Second
 
 // budget decides which faults a quick test has the time for.

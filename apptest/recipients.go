@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
-	"mailproof/harness/faults"
+	"mailproof/apptest/faults"
 )
 
 const noSharedEmail = "no email to a customer has two recipients over SMTP; an API accepts or rejects them together"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 func TestOneRecipientIsRejectedOnlyInEmailsThatHaveSeveral(t *testing.T) {

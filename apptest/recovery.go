@@ -9,10 +9,10 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/internal/sleep"
 )
 
@@ -45,7 +45,7 @@ func (t *trial) newRecovery(f *Fault) recovery {
 		customers = customers[:len(customers)-kept]
 	}
 	r.next = r.usual + 1
-	if f.kind.Needs&faults.NeedsCancel != 0 {
+	if f.kind.Field == faults.FieldCancel {
 		needed = minToHoldBackFromCancel
 	}
 	ownSequence := f.watched() || f.schedule != nil || f.floods() || occasions[f.Name] != nil

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // An outage can end the thread that brings retries back, while first attempts go on. So once the application sends
@@ -47,8 +47,7 @@ func (t *trial) rejectNext(ctx context.Context) (record.RetryProbe, error) {
 	if control, known := t.tester.savedRetryControl(); known && control == nil {
 		return record.RetryProbe{Untried: judge.NoRetryControl}, nil
 	}
-	site := t.site()
-	a := site.Application
+	a := t.site()
 	t.openDesk(a, t.recovery.next-1)
 	a.LastEmail = true
 	a.Usual = addressed(t.onMainChannel())
@@ -56,7 +55,7 @@ func (t *trial) rejectNext(ctx context.Context) (record.RetryProbe, error) {
 	if probe.Customer == "" {
 		return record.RetryProbe{Untried: "no customer was left: " + t.tester.supply.why}, nil
 	}
-	err := rejectedOnce().kind.Outage(site, faults.Params{ID: "retry-probe"}).Prepare(ctx) // its rule ends with the system
+	err := rejectedOnce().kind.Make(a, faults.Params{ID: "retry-probe"}).Prepare(ctx) // its rule ends with the system
 	if err == nil {
 		t.orderNext(ctx)
 	}

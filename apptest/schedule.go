@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
-	"mailproof/harness/faults"
 )
 
 // faultOf is the whole schedule as one.
@@ -96,7 +96,7 @@ func (m Menu) Fits(s Schedule) error {
 		return fmt.Errorf("it needs %d customers, and the file has %d: raise orders", customers, m.Customers)
 	}
 	for _, l := range s.Links() {
-		k, _ := faults.Find(faults.InApplications, l.Name)
+		k := faults.Of(l.Name)
 		switch {
 		case m.LeftOut[l.Name] != "":
 			return fmt.Errorf("fault %s: %s", l.Name, m.LeftOut[l.Name])

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
-	"mailproof/harness/faults"
 )
 
 func TestTheMenuHasOnlyWhatTheFileAllows(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"sync"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 	"mailproof/internal/sleep"
 	"mailproof/reports"
 )

@@ -13,10 +13,9 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/apptest/traits"
-	"mailproof/harness/faults"
 )
 
 // Why steps cannot be broken.
@@ -28,9 +27,9 @@ const (
 // unbreakable says why a fault needs no run, "" if it needs one.
 func (c Config) unbreakable(f Fault, l Learned) string {
 	switch {
-	case f.traits().Needs == traits.SharedEmail && len(oneOfSeveral(l)) == 0:
+	case f.traits().Needs == faults.NeedsSharedEmail && len(oneOfSeveral(l)) == 0:
 		return noSharedEmail
-	case f.traits().Needs == traits.FakeClock && (!l.Clock || !(*facts.Record)(&l.Runs[len(l.Runs)-1]).ClockMayFollow()):
+	case f.traits().Needs == faults.NeedsFakeClock && (!l.Clock || !(*facts.Record)(&l.Runs[len(l.Runs)-1]).ClockMayFollow()):
 		return `the application's clock cannot be moved: that needs libfaketime ("mailproof setup" offers it), and does not work for Go, static programs or containers`
 	case !facts.Watched(f.Name):
 		return ruledOut(f, c.File, l)

@@ -19,8 +19,8 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )

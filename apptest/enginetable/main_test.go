@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )

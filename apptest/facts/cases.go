@@ -8,9 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/apptest/traits"
-	"mailproof/harness/faults"
 )
 
 // Case is one step or service that a fault breaks, or one chain of a schedule.
@@ -298,13 +297,16 @@ func (p Case) CutShort() bool {
 }
 
 var (
-	StepFaults    = traits.Steps.Names()
-	ServiceFaults = traits.Services.Names()
+	StepFaults    = faults.FamilySteps.Names()
+	ServiceFaults = faults.FamilyServices.Names()
 )
+
+// Traits returns the row of a fault: see [faults.Of].
+func Traits(fault string) faults.Kind { return faults.Of(fault) }
 
 // Watched reports whether a fault needs the services behind proxies.
 func Watched(fault string) bool {
-	return slices.Contains([]traits.Family{traits.Steps, traits.Services, traits.CustomersAtSteps}, traits.Of(fault).Family)
+	return slices.Contains([]faults.Family{faults.FamilySteps, faults.FamilyServices, faults.FamilyCustomersAtSteps}, faults.Of(fault).Family)
 }
 
 // Chains returns those of a schedule in which a fault took effect.

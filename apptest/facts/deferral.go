@@ -3,7 +3,7 @@ package facts
 import (
 	"slices"
 
-	"mailproof/harness/faults"
+	"mailproof/apptest/faults"
 )
 
 // AccountRejected is the fault in which the mail server rejects the login and MAIL.

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/faults"
 	"mailproof/fakes/ledger"
-	"mailproof/harness/faults"
 )
 
 func TestEachFaultOfAChainExcusesOneDuplicate(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // BulkSendTime is how long the mail server takes for each email during a flood.

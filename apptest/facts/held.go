@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"time"
 
-	"mailproof/apptest/traits"
+	"mailproof/apptest/faults"
 )
 
 // timerLead is how long before an attempt the timeout of its sender may have begun, as when it includes connecting.
 const timerLead = 500 * time.Millisecond
 
-// heldReply is one for which the sender has waited for [traits.Fault.EnoughWait].
+// heldReply is one for which the sender has waited for [faults.Kind.EnoughWait].
 type heldReply struct {
 	Attempt
 	recipients []string
@@ -21,7 +21,7 @@ type heldReply struct {
 }
 
 func (r *Record) longHeldReply() *heldReply {
-	enough := traits.Of(r.Fault).EnoughWait
+	enough := faults.Of(r.Fault).EnoughWait
 	if enough == 0 {
 		return nil
 	}

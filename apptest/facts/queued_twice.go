@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"mailproof/apptest/application"
-	"mailproof/harness/faults"
+	"mailproof/apptest/faults"
 )
 
 // noticeTime is for how long a consumer may go on with its messages before it finds its connection closed.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // Record adds methods to a [record.Record]. That type is public, and so would its methods be.

@@ -3,7 +3,7 @@ package facts
 import (
 	"slices"
 
-	"mailproof/harness/faults"
+	"mailproof/apptest/faults"
 )
 
 // StoppedSending is the reason of a case that an earlier one has kept from being tried.

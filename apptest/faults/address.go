@@ -14,8 +14,7 @@ import (
 
 // badAddress rejects the third customer permanently: some emails come before it, and most after it.
 // If an order has several recipients, it rejects the first of one order, a middle one of another, and the last of a third.
-func badAddress(s Site, p Params) Outage {
-	a := s.Application
+func badAddress(a *Application, p Params) Outage {
 	customers := a.customers()
 	if len(customers) < 2 {
 		return Outage{Unavailable: Inapplicable("all emails go to one address")}
@@ -27,37 +26,36 @@ func badAddress(s Site, p Params) Outage {
 		chosen = customers[before : before+1]
 	}
 	if a.NextCustomer == nil {
-		return refuseAddresses(s, p, reject, chosen, rejected)
+		return refuseAddresses(a, p, reject, chosen, rejected)
 	}
 	// It is one of many in a row. The reply to the final dot is for all recipients, so it needs an email with only one.
 	if a.RejectsData && !a.HTTP && len(a.OneOfSeveral) == 0 {
 		reject = script.On(smtp.StageDot, script.Reply).Code(552)
 	}
-	return arm(s, p, after(0, reject.To(literal(a.NextCustomer()))), nil)
+	return arm(a, p, after(0, reject.To(literal(a.NextCustomer()))), nil)
 }
 
 // deferredAddress gives the third customer 450 until it is cleaned up. A mistyped domain or a full mailbox can get it for hours.
-func deferredAddress(s Site, p Params) Outage {
-	customers := s.Application.customers()
+func deferredAddress(a *Application, p Params) Outage {
+	customers := a.customers()
 	if len(customers) < 2 {
 		return Outage{Unavailable: Inapplicable("all emails go to one address")}
 	}
 	chosen := customers[min(2, (len(customers)-1)/3)]
 	postpone := script.On(smtp.StageRcpt, script.Reply).Code(450)
-	return refuseAddresses(s, p, postpone, []string{chosen}, func(addresses ...string) Witness {
+	return refuseAddresses(a, p, postpone, []string{chosen}, func(addresses ...string) Witness {
 		return Witness{Text: addresses[0] + " got 450 while other emails were missing", Count: 1, Deferred: addresses[0]}
 	})
 }
 
 // refuseAddresses applies reject to each attempt for the chosen recipients of a usual run, until it is cleaned up.
-func refuseAddresses(s Site, p Params, reject script.Builder, chosen []string, witness func(addresses ...string) Witness) Outage {
-	a := s.Application
+func refuseAddresses(a *Application, p Params, reject script.Builder, chosen []string, witness func(addresses ...string) Witness) Outage {
 	var rules []script.Rule
 	if a.SameCustomers {
 		for _, address := range chosen {
 			rules = append(rules, reject.To(literal(address)).Rule())
 		}
-		return arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+		return arm(a, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
 			return witness(chosen...), r.until(ctx, r.Wait, r.applied)
 		})
 	}
@@ -74,7 +72,7 @@ func refuseAddresses(s Site, p Params, reject script.Builder, chosen []string, w
 		}
 	}
 	rules = append(rules, after(before, script.On(stage, script.HoldUntilReleased).Times(1))...)
-	return arm(s, p, append(rules, reject.Times(1).Rule()), func(ctx context.Context, r *armed) (Witness, error) {
+	return arm(a, p, append(rules, reject.Times(1).Rule()), func(ctx context.Context, r *armed) (Witness, error) {
 		hold, err := r.nextHold(ctx, r.Wait, map[int64]bool{})
 		if err != nil {
 			return Witness{}, err
@@ -152,9 +150,9 @@ type Recipient struct {
 	Attempt, Position int
 }
 
-func partlyRejected(s Site, p Params) Outage {
-	a := *s.Application
-	a.HTTP = false
+func partlyRejected(a *Application, p Params) Outage {
+	onlySMTP := *a
+	onlySMTP.HTTP = false
 	var rules []script.Rule
 	for i, r := range a.OneOfSeveral {
 		match, before := script.Match{Recipient: literal(r.Address), Nth: script.Nth(r.Attempt)}, 0
@@ -166,5 +164,5 @@ func partlyRejected(s Site, p Params) Outage {
 			rules = append(rules, rule)
 		}
 	}
-	return arm(Site{Application: &a}, p, rules, nil)
+	return arm(&onlySMTP, p, rules, nil)
 }

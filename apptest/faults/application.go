@@ -16,9 +16,6 @@ import (
 )
 
 // Application is a foreign application that runs, and what a run without a fault has shown of it.
-//
-// The [Outage] of its faults is used like this: Prepare arms it before the first order, Inject
-// runs beside the orders and returns when the fault has ended, and Cleanup comes after the run.
 type Application struct {
 	*application.System
 	HTTP    bool // it sends through the mail API
@@ -69,7 +66,7 @@ type Application struct {
 	Breaking func(label string, n, of int)
 	// Broken gets what the fault has seen and done, before it ends.
 	Broken func(Breaks)
-	// Customers is for the faults with [NeedsCancel].
+	// Customers is for the faults with [FieldCancel].
 	Customers Customers
 
 	// Set by [onEachChannel]: its number, and the only API that the rules meet.
@@ -93,9 +90,16 @@ var ErrNoMoment = errors.New("no email was being sent")
 // glance is the time between two looks at an application.
 const glance = 20 * time.Millisecond
 
+// scriptedServer is what faults need of the fake SMTP server, and of that of the APIs.
 type scriptedServer interface {
-	MailServer
+	AddRule(r script.Rule) (string, error)
+	RemoveRule(id string) bool
 	Rules() []script.State
+	AwaitHold(ctx context.Context, filter func(script.Hold) bool) (script.Hold, error)
+	Release(id int64) bool
+	// Refuse closes the listening socket, and Listen opens it again.
+	Refuse() error
+	Listen() error
 }
 
 func (a *Application) server() scriptedServer {
@@ -169,8 +173,8 @@ type armed struct {
 
 // arm returns the outage that installs the rules and then runs act. Without an act the rules stay,
 // and are their own witness.
-func arm(s Site, p Params, rules []script.Rule, act func(context.Context, *armed) (Witness, error)) Outage {
-	r := &armed{Application: s.Application, Params: p, ids: map[string]bool{}}
+func arm(a *Application, p Params, rules []script.Rule, act func(context.Context, *armed) (Witness, error)) Outage {
+	r := &armed{Application: a, Params: p, ids: map[string]bool{}}
 	o := Outage{
 		Prepare: func(context.Context) error { return r.add(rules...) },
 		Inject:  func(ctx context.Context) (Witness, error) { return act(ctx, r) },

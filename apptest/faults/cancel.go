@@ -14,12 +14,6 @@ import (
 	"mailproof/internal/sleep"
 )
 
-// The fields of mailproof.yaml without which a fault of an application is left out.
-const (
-	NeedsCancel Needs = 1 << (15 - iota)
-	NeedsFlood
-)
-
 // Customers are those who order from an application, and may cancel.
 type Customers interface {
 	// Addresses of those who get emails without a fault, in the order in which they order.
@@ -141,8 +135,8 @@ func (r *armed) eachCancels(ctx context.Context, ready func(address string) bool
 
 // cancelledAtOnce holds all attempts until the grace is over, so that the cancelled emails wait in the
 // application's queue. Otherwise most applications would have sent them before anybody can cancel.
-func cancelledAtOnce(s Site, p Params) Outage {
-	return arm(s, p, after(0, s.Application.hold(incomplete)), func(ctx context.Context, r *armed) (Witness, error) {
+func cancelledAtOnce(a *Application, p Params) Outage {
+	return arm(a, p, after(0, a.hold(incomplete)), func(ctx context.Context, r *armed) (Witness, error) {
 		defer r.holdNoMore(ctx, 0)
 		if first := r.Customers.Addresses(); len(first) > 0 && r.orderWaits(ctx, first[0]) {
 			r.holdNoMore(ctx, 0)
@@ -168,8 +162,8 @@ func (r *armed) orderWaits(ctx context.Context, address string) bool {
 	return r.until(ctx, blocked, ended) != nil
 }
 
-func cancelledAfterArrival(s Site, p Params) Outage {
-	return arm(s, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
+func cancelledAfterArrival(a *Application, p Params) Outage {
+	return arm(a, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
 		return r.eachCancels(ctx, func(address string) bool {
 			return r.until(ctx, r.Wait, func() bool { return r.Customers.Served(address) }) == nil
 		}).witness(ctx, "after their email had arrived", ErrNoMoment)
@@ -178,11 +172,10 @@ func cancelledAfterArrival(s Site, p Params) Outage {
 
 // cancelledInOutage refuses connections from before the first order until the grace is over, and until
 // the application has met the outage.
-func cancelledInOutage(s Site, p Params) Outage {
-	a := s.Application
+func cancelledInOutage(a *Application, p Params) Outage {
 	var refusals func() int
 	rules := after(0, a.over(script.On(smtp.StageMail, script.Drop), script.On(resendapi.StageHeaders, script.Drop)))
-	o := arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+	o := arm(a, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
 		var counting sync.Mutex
 		met := func() int {
 			counting.Lock()
@@ -220,8 +213,7 @@ func cancelledInOutage(s Site, p Params) Outage {
 // The customers who do not cancel are treated in the same way. The run waits for their emails, and so
 // for the time after which the application tries again.
 func cancelledInAttempt(rejections int, moment string) maker {
-	return func(s Site, p Params) Outage {
-		a := s.Application
+	return func(a *Application, p Params) Outage {
 		cancel, stay := chosen(a.Customers.Addresses())
 		own := map[string]*armed{}
 		prepare := func(context.Context) (err error) {

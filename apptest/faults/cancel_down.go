@@ -22,15 +22,15 @@ const (
 //
 // A sender that has just started may not have read the cancellation yet, so the grace begins with its first attempt.
 // Until that is over, the attempts of both customers are held and then rejected, as in [cancelledInAttempt].
-func cancelledWhileDown(s Site, p Params) Outage {
-	senders, err := s.Application.stoppableSenders()
+func cancelledWhileDown(a *Application, p Params) Outage {
+	senders, err := a.stoppableSenders()
 	if err != nil {
 		return Outage{Unavailable: err}
 	}
-	if s.Application.Order == nil || s.Application.customersLeft() < customersForDown {
+	if a.Order == nil || a.customersLeft() < customersForDown {
 		return Outage{Unavailable: Inapplicable(fmt.Sprintf("it needs %d orders that email their $EMAIL", customersForDown))}
 	}
-	return arm(s, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
+	return arm(a, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
 		defer r.holdNoMore(ctx, 0)
 		if !r.warmUp(ctx) {
 			return Witness{}, Skipped(noFirstEmail)

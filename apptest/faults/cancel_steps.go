@@ -17,8 +17,8 @@ const CancelledAtStep = "cancelled-at-step"
 
 // cancelledAtEachStep learns the steps of an order, and lets one customer cancel at each that follows
 // the order's answer.
-func cancelledAtEachStep(s Site, p Params) Outage {
-	return arm(s, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
+func cancelledAtEachStep(a *Application, p Params) Outage {
+	return arm(a, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
 		w := newStepWatch(r)
 		r.Watch(w.hooks())
 		defer r.Watch(wire.Hooks{})

@@ -213,8 +213,8 @@ func (r *armed) heldBut(seen map[int64]bool) (script.Hold, bool) {
 }
 
 // watching returns the outage that runs act while it sees the steps, and hands over what it has noted.
-func watching(s Site, p Params, rules []script.Rule, act func(*stepWatch, context.Context) error) Outage {
-	return arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+func watching(a *Application, p Params, rules []script.Rule, act func(*stepWatch, context.Context) error) Outage {
+	return arm(a, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
 		w := newStepWatch(r)
 		r.Watch(w.hooks())
 		err := act(w, ctx)
@@ -258,8 +258,8 @@ func (b Breaks) tried() (labels []string) {
 
 // eachStep learns the steps of an order, and breaks each in one way, with a customer of its own.
 func eachStep(way string) maker {
-	return func(s Site, p Params) Outage {
-		return watching(s, p, nil, func(w *stepWatch, ctx context.Context) error {
+	return func(a *Application, p Params) Outage {
+		return watching(a, p, nil, func(w *stepWatch, ctx context.Context) error {
 			if w.Order == nil {
 				return w.breakBacklog(ctx, way)
 			}

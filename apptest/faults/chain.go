@@ -84,7 +84,7 @@ const nextMoment = 8 * time.Second
 func Chained(chains []Chain, proxies bool) Kind {
 	inject := func(ctx context.Context, r *armed) (Witness, error) {
 		all := &chaining{stepWatch: newStepWatch(r), steps: newStepFilter(), kinds: map[string]Kind{}}
-		for _, k := range Kinds(InApplications) {
+		for _, k := range table {
 			all.kinds[k.Name] = k
 		}
 		if proxies {
@@ -93,7 +93,7 @@ func Chained(chains []Chain, proxies bool) Kind {
 		}
 		return all.run(ctx, chains)
 	}
-	return Kind{Advice: Advice{keepAndRetry, NoteEach}, Make: func(s Site, p Params) Outage { return arm(s, p, nil, inject) }}
+	return Kind{Advice: Advice{keepAndRetry, NoteEach}, Make: func(a *Application, p Params) Outage { return arm(a, p, nil, inject) }}
 }
 
 // chaining is the chains of a run. The mutex of stepWatch guards it, its chains and their strikes.
@@ -256,7 +256,7 @@ func (c *chain) arm(i int) {
 		return
 	}
 	k := c.kinds[c.plan.Faults[i].Name]
-	s := &strike{Struck: Struck{Link: c.plan.Faults[i]}, chain: c, once: *k.Once, cancels: k.Needs&NeedsCancel != 0, next: i + 1}
+	s := &strike{Struck: Struck{Link: c.plan.Faults[i]}, chain: c, once: *k.Once, cancels: k.Field == FieldCancel, next: i + 1}
 	s.rules = &armed{Application: c.Application, Params: c.Params, ids: map[string]bool{}}
 	s.rules.ID = fmt.Sprintf("%s-%d", c.id, i+1)
 	c.locked(func() { c.strikes = append(c.strikes, s) })

@@ -18,8 +18,8 @@ const refusedFor = 8 * time.Second
 // disconnected ends three connections, each in another way, because clients handle a reply, an end of file and a reset
 // on different paths. Nothing is stored yet, so even a sender that prefers a loss to a duplicate must try again.
 // Over SMTP, two further connections break after the 250, which must not make the sender try again.
-func disconnected(s Site, p Params) Outage {
-	return arm(s, p, s.Application.disconnectRules(), nil)
+func disconnected(a *Application, p Params) Outage {
+	return arm(a, p, a.disconnectRules(), nil)
 }
 
 // disconnectRules break SMTP at RCPT: a client may take a break at MAIL for a stale connection, as in [idleClosed].
@@ -42,16 +42,16 @@ func (a *Application) disconnectRules() []script.Rule {
 // idleClosed closes a connection after a reply. Only a second email shows that a connection is kept;
 // after the first, the close would meet the QUIT of a client that keeps none. It is done three times,
 // because the email may have been the last of its batch: over SMTP, once in each of [idleCloses].
-func idleClosed(s Site, p Params) Outage {
+func idleClosed(a *Application, p Params) Outage {
 	rules := []script.Rule{script.On(resendapi.StageReplied, script.Drop).Times(len(idleCloses)).Rule()}
-	if !s.Application.HTTP {
+	if !a.HTTP {
 		rules = idleCloseRules()
 	}
 	for i := range rules {
 		rules[i].Match.Message = script.From(2)
 	}
 	var later func() Witness
-	o := arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+	o := arm(a, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
 		later = r.idleCloseWitness
 		err := r.until(ctx, r.Wait, func() bool { return r.applied() || r.stored() >= len(r.Usual) && r.Missing() == 0 })
 		if err == nil && !r.applied() {
@@ -126,8 +126,7 @@ func (r *armed) idleCloseWitness() Witness {
 
 // refused lets connections in again, some time after the first one was refused. Connections that the
 // application has kept are closed when it uses them.
-func refused(s Site, p Params) Outage {
-	a := s.Application
+func refused(a *Application, p Params) Outage {
 	rules := after(0, a.over(script.On(smtp.StageMail, script.Drop), script.On(resendapi.StageHeaders, script.Drop)))
 	// The kernel counts refused connections, but not by port. If others fail too, only the mail server
 	// can tell when the first email comes, so it listens until then.
@@ -135,13 +134,13 @@ func refused(s Site, p Params) Outage {
 		rules = append(rules, a.over(script.On(smtp.StageConnect, script.Reset), script.On(resendapi.StageConnect, script.Reset)).Rule())
 	}
 	count := func() int { return 0 }
-	o := arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+	o := arm(a, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
 		err := r.until(ctx, r.Wait, func() bool { return r.applied() || !a.FailsToConnect && count() > 0 })
 		if err == nil && a.FailsToConnect {
 			count, err = a.countRefusals(), r.server().Refuse()
 		}
 		for end := time.Now().Add(refusedFor); err == nil && time.Now().Before(end); count() {
-			err = For(5 * glance)(ctx)
+			err = lastFor(ctx, 5*glance)
 		}
 		n := count() + r.witness().Count
 		r.remove()
@@ -157,13 +156,13 @@ func refused(s Site, p Params) Outage {
 }
 
 // allServersAway lasts from Prepare to Cleanup. It resets connections instead of refusing them, so that its rules count each.
-func allServersAway(s Site, p Params) Outage {
-	s.Application.Usual = []ledger.Attempt{{Transport: "smtp"}, {Transport: "resend"}} // also a server to which it only fails over
-	return onEachServer(func(s Site, p Params) Outage {
-		fail := s.Application.over(script.On(smtp.StageConnect, script.Reset), script.On(resendapi.StageRequest, script.Reply).Code(503))
+func allServersAway(a *Application, p Params) Outage {
+	a.Usual = []ledger.Attempt{{Transport: "smtp"}, {Transport: "resend"}} // also a server to which it only fails over
+	return onEachServer(func(a *Application, p Params) Outage {
+		fail := a.over(script.On(smtp.StageConnect, script.Reset), script.On(resendapi.StageRequest, script.Reply).Code(503))
 		slow := script.On(fail.Rule().Action.Stage, script.Delay).For(250 * time.Millisecond).Times(5) // so that a short cron job is seen
-		return arm(s, p, []script.Rule{slow.Rule(), fail.Rule(), s.Application.over(script.On(smtp.StageMail, script.Drop), fail).Rule()}, nil)
-	})(s, p)
+		return arm(a, p, []script.Rule{slow.Rule(), fail.Rule(), a.over(script.On(smtp.StageMail, script.Drop), fail).Rule()}, nil)
+	})(a, p)
 }
 
 // countRefusals returns a function that counts the refused connections from now on. It must be called

@@ -14,8 +14,8 @@ import (
 
 func TestDisconnectedEndsConnectionsBeforeTheDataAndAfterThe250(t *testing.T) {
 	server := smtp.New(t)
-	site := Site{Application: &Application{System: &application.System{SMTP: server}}}
-	outage := disconnected(site, Params{ID: "disconnected"})
+	a := &Application{System: &application.System{SMTP: server}}
+	outage := disconnected(a, Params{ID: "disconnected"})
 	require.NoError(t, outage.Prepare(t.Context()))
 	send := func() error {
 		return netsmtp.SendMail(server.Addr(), nil, "shop@shop.test", []string{"ann@example.test"}, []byte("Subject: Order\r\n\r\nThanks"))

@@ -19,14 +19,14 @@ const accountRejectedFor = 3 * time.Second
 
 // overSMTP lets a fault of the dialogue act on the emails that take SMTP.
 func overSMTP(build maker) maker {
-	return func(s Site, p Params) Outage {
-		a := *s.Application
-		a.HTTP = false
-		a.Usual = slices.DeleteFunc(slices.Clone(a.Usual), ledger.Attempt.HTTP)
-		if len(a.Usual) == 0 {
+	return func(a *Application, p Params) Outage {
+		onlySMTP := *a
+		onlySMTP.HTTP = false
+		onlySMTP.Usual = slices.DeleteFunc(slices.Clone(a.Usual), ledger.Attempt.HTTP)
+		if len(onlySMTP.Usual) == 0 {
 			return Outage{Unavailable: Inapplicable("the application sends nothing over SMTP")}
 		}
-		return build(Site{Application: &a}, p)
+		return build(&onlySMTP, p)
 	}
 }
 
@@ -40,9 +40,8 @@ func (a *Application) messagesBefore(quarters int) int {
 
 // refusedAtEachStage fails once each stage that no other fault does. Only an application that uses STARTTLS or logs in
 // meets those two. The last two come later, so that one email does not use up its attempts.
-func refusedAtEachStage(s Site, p Params) Outage {
-	a := s.Application
-	return arm(s, p, slices.Concat(
+func refusedAtEachStage(a *Application, p Params) Outage {
+	return arm(a, p, slices.Concat(
 		after(0, script.On(smtp.StageConnect, script.Reply).Code(421).Times(1)),
 		after(0, script.On(smtp.StageSTARTTLS, script.Reply).Code(454).Text("TLS not available due to temporary reason").Times(1)),
 		after(0, script.On(smtp.StageAuth, script.Reply).Code(454).Times(1)),
@@ -53,12 +52,12 @@ func refusedAtEachStage(s Site, p Params) Outage {
 
 // accountRejected rejects the first logins, and after a quarter of the emails each MAIL. Both replies are permanent, but
 // neither is about the email. They end in real time, because the application's clock may be moved afterwards.
-func accountRejected(s Site, p Params) Outage {
+func accountRejected(a *Application, p Params) Outage {
 	login := script.On(smtp.StageAuth, script.Reply).Code(535)
 	quota := script.On(smtp.StageMail, script.Reply).Code(550).Text("Daily sending quota exceeded")
-	rules := slices.Concat(after(0, login), after(s.Application.messagesBefore(1), quota))
+	rules := slices.Concat(after(0, login), after(a.messagesBefore(1), quota))
 	rules[len(rules)-1].Action.Enhanced = "5.4.5"
-	return arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
+	return arm(a, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
 		defer r.remove()
 		var all Witness
 		for mailRejected := false; !mailRejected; {
@@ -71,7 +70,7 @@ func accountRejected(s Site, p Params) Outage {
 				return all, nil
 			}
 			if err == nil {
-				err = For(accountRejectedFor)(ctx)
+				err = lastFor(ctx, accountRejectedFor)
 			}
 			if err != nil {
 				return Witness{}, err

@@ -13,7 +13,7 @@ import (
 const FloodDelay = 100 * time.Millisecond
 
 // flooded is the mail server's part. The orders and the bulk emails are started by who runs the application.
-func flooded(s Site, p Params) Outage {
-	slow := s.Application.over(script.On(smtp.StageData, script.Delay), script.On(resendapi.StageRequest, script.Delay))
-	return arm(s, p, after(0, slow.For(FloodDelay)), nil)
+func flooded(a *Application, p Params) Outage {
+	slow := a.over(script.On(smtp.StageData, script.Delay), script.On(resendapi.StageRequest, script.Delay))
+	return arm(a, p, after(0, slow.For(FloodDelay)), nil)
 }

@@ -25,13 +25,12 @@ const (
 //
 // If it can place orders, the other customers order only afterwards. Their emails then share no batch and no lease
 // with the one that is held.
-func replyHeld(s Site, p Params) Outage {
-	a := s.Application
+func replyHeld(a *Application, p Params) Outage {
 	rule := a.hold(afterStoring).Times(1)
 	if a.Order != nil {
 		rule = rule.To(literal(a.NextCustomer()))
 	}
-	return arm(s, p, after(0, rule), func(ctx context.Context, r *armed) (Witness, error) {
+	return arm(a, p, after(0, rule), func(ctx context.Context, r *armed) (Witness, error) {
 		defer r.holdNoMore(ctx, 0)
 		if r.Order != nil {
 			r.Order(ctx) // it may last as long as its email is held

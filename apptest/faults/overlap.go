@@ -20,8 +20,8 @@ const (
 // overlap keeps a sender in the middle of an email until another copy has looked for work. Two copies
 // run from the start, for those that look at fixed times. One more is started at the first email, for
 // those that look when they start.
-func overlap(s Site, p Params) Outage {
-	return arm(s, p, after(0, s.Application.hold(incomplete).For(overlapHold)), func(ctx context.Context, r *armed) (Witness, error) {
+func overlap(a *Application, p Params) Outage {
+	return arm(a, p, after(0, a.hold(incomplete).For(overlapHold)), func(ctx context.Context, r *armed) (Witness, error) {
 		defer r.remove()
 		if err := r.until(ctx, r.Wait, func() bool { return r.holds() || r.stored() > 0 }); err != nil {
 			return Witness{}, err

@@ -61,8 +61,8 @@ type sender struct {
 
 // whileHeld holds the email in the middle of the run, and does something to the process that sends it.
 func whileHeld(m moment, do func(context.Context, sender) error) maker {
-	return func(s Site, p Params) Outage {
-		return arm(s, p, s.Application.inTheMiddle(s.Application.hold(m)), func(ctx context.Context, r *armed) (Witness, error) {
+	return func(a *Application, p Params) Outage {
+		return arm(a, p, a.inTheMiddle(a.hold(m)), func(ctx context.Context, r *armed) (Witness, error) {
 			hold, err := r.nextHold(ctx, r.Wait, map[int64]bool{})
 			if err != nil {
 				return Witness{}, err
@@ -75,11 +75,11 @@ func whileHeld(m moment, do func(context.Context, sender) error) maker {
 // inLine is [whileHeld] for a fault that may place the orders: the email is in the middle of a backlog, or is the last
 // one. In a backlog, the sender has timeToNote for the email ahead.
 func inLine(m moment, timeToNote time.Duration, do func(context.Context, sender) error) maker {
-	return func(s Site, p Params) Outage {
-		if s.Application.Order == nil {
-			return whileHeld(m, do)(s, p)
+	return func(a *Application, p Params) Outage {
+		if a.Order == nil {
+			return whileHeld(m, do)(a, p)
 		}
-		return arm(s, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
+		return arm(a, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
 			if r.LastEmail {
 				return r.hitNext(ctx, m, do)
 			}
@@ -219,8 +219,7 @@ func terminateSender(ctx context.Context, s sender) error {
 // killedAtRandom holds drawn emails after their end; the mail server discards every other one. At
 // each, the sender is killed. Every other process that may be killed is killed at one of them. So the
 // seed decides when, but not whom.
-func killedAtRandom(s Site, p Params) Outage {
-	a := s.Application
+func killedAtRandom(a *Application, p Params) Outage {
 	victims := slices.DeleteFunc(a.Processes(), func(p *application.Process) bool { return !p.Program.Kill })
 	switch {
 	case len(victims) == 0:
@@ -242,7 +241,7 @@ func killedAtRandom(s Site, p Params) Outage {
 		at.discard = i%2 == 0
 		rules, passed = append(rules, after(before[i]-passed, a.hold(at).First(1).Times(1))...), before[i]+1
 	}
-	return arm(s, p, rules, func(ctx context.Context, r *armed) (Witness, error) { return r.killInTurn(ctx, victims, len(before)) })
+	return arm(a, p, rules, func(ctx context.Context, r *armed) (Witness, error) { return r.killInTurn(ctx, victims, len(before)) })
 }
 
 func (r *armed) killInTurn(ctx context.Context, victims []*application.Process, moments int) (Witness, error) {

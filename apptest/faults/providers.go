@@ -18,15 +18,15 @@ import (
 // onEachChannel injects a fault into each way by which the application sends, at the same time:
 // SMTP, and each provider's API.
 func onEachChannel(build maker) maker {
-	return func(s Site, p Params) Outage {
-		return onEach(s, p, build, func(a ledger.Attempt) string { return a.Transport })
+	return func(a *Application, p Params) Outage {
+		return onEach(a, p, build, func(row ledger.Attempt) string { return row.Transport })
 	}
 }
 
 // onEachServer is the same for a fault of a listening socket, which all APIs share.
 func onEachServer(build maker) maker {
-	return func(s Site, p Params) Outage {
-		return onEach(s, p, build, func(a ledger.Attempt) string { return map[bool]string{false: "smtp", true: "http"}[a.HTTP()] })
+	return func(a *Application, p Params) Outage {
+		return onEach(a, p, build, func(row ledger.Attempt) string { return map[bool]string{false: "smtp", true: "http"}[row.HTTP()] })
 	}
 }
 
@@ -38,27 +38,27 @@ type channel struct {
 	err     error
 }
 
-func onEach(s Site, p Params, build maker, nameOf func(ledger.Attempt) string) Outage {
+func onEach(a *Application, p Params, build maker, nameOf func(ledger.Attempt) string) Outage {
 	var names []string
 	usual := map[string][]ledger.Attempt{}
-	for _, a := range s.Application.Usual {
-		if usual[nameOf(a)] == nil {
-			names = append(names, nameOf(a))
+	for _, row := range a.Usual {
+		if usual[nameOf(row)] == nil {
+			names = append(names, nameOf(row))
 		}
-		usual[nameOf(a)] = append(usual[nameOf(a)], a)
+		usual[nameOf(row)] = append(usual[nameOf(row)], row)
 	}
 	if len(names) < 2 {
-		return build(s, p)
+		return build(a, p)
 	}
 	var all channels
 	var unavailable error
 	for i, name := range names {
-		a, params := *s.Application, p
-		a.Usual, a.HTTP, a.channel, params.ID = usual[name], usual[name][0].HTTP(), i, p.ID+"-"+name
-		if a.HTTP && name == a.Usual[0].Transport {
-			a.provider = name
+		part, params := *a, p
+		part.Usual, part.HTTP, part.channel, params.ID = usual[name], usual[name][0].HTTP(), i, p.ID+"-"+name
+		if part.HTTP && name == part.Usual[0].Transport {
+			part.provider = name
 		}
-		if o := build(Site{Application: &a}, params); o.Inject == nil {
+		if o := build(&part, params); o.Inject == nil {
 			unavailable = cmp.Or(unavailable, o.Unavailable)
 		} else {
 			all = append(all, &channel{Outage: o, name: name})
@@ -151,21 +151,20 @@ func (a *Application) rejection() script.Stage {
 func failsByEntry(a ledger.Attempt) bool { return a.Transport == "ses" || a.Transport == "postmark" }
 
 // errorAfterStoring is what a gateway in front of an API does when the answer to it is lost.
-func errorAfterStoring(s Site, p Params) Outage {
-	if !s.Application.HTTP {
+func errorAfterStoring(a *Application, p Params) Outage {
+	if !a.HTTP {
 		return Outage{Unavailable: Inapplicable("it happens only over HTTP: an SMTP server that responds with an error has not stored the email")}
 	}
-	return arm(s, p, after(0, script.On(resendapi.StageStored, script.Reply).Code(500).Times(1)), nil)
+	return arm(a, p, after(0, script.On(resendapi.StageStored, script.Reply).Code(500).Times(1)), nil)
 }
 
 // batchPartlyFailed fails one email in the middle of a run. Only the reply shows whether it was part of a batch.
-func batchPartlyFailed(s Site, p Params) Outage {
+func batchPartlyFailed(a *Application, p Params) Outage {
 	const noBatch = Inapplicable("the application sends no batch that has a result for each email")
-	a := s.Application
 	if !slices.ContainsFunc(a.Usual, failsByEntry) && (a.Usual[0].Transport != "resend" || a.singly()) {
 		return Outage{Unavailable: noBatch}
 	}
-	return arm(s, p, a.inTheMiddle(script.On(resendapi.StageEntry, script.Reply).Code(500)), func(ctx context.Context, r *armed) (Witness, error) {
+	return arm(a, p, a.inTheMiddle(script.On(resendapi.StageEntry, script.Reply).Code(500)), func(ctx context.Context, r *armed) (Witness, error) {
 		var failed ledger.Attempt
 		err := r.until(ctx, r.Wait, func() bool {
 			for _, row := range r.Resend.Ledger() {

@@ -27,16 +27,16 @@ const (
 
 // orderedTwice delays the first emails, so that a second order finds them in progress. Whoever runs the
 // application places the orders, and is the witness.
-func orderedTwice(s Site, p Params) Outage {
-	slow := s.Application.over(script.On(smtp.StageData, script.Delay), script.On(resendapi.StageRequest, script.Delay))
-	o := arm(s, p, after(0, slow.For(raceWindow).Times(2*racers)), nil)
+func orderedTwice(a *Application, p Params) Outage {
+	slow := a.over(script.On(smtp.StageData, script.Delay), script.On(resendapi.StageRequest, script.Delay))
+	o := arm(a, p, after(0, slow.For(raceWindow).Times(2*racers)), nil)
 	o.Later = nil
 	return o
 }
 
 // orderedAtOnce also delays writes, so that both requests have read before either has written.
-func orderedAtOnce(s Site, p Params) Outage {
-	a, o := s.Application, orderedTwice(s, p)
+func orderedAtOnce(a *Application, p Params) Outage {
+	o := orderedTwice(a, p)
 	if len(a.Services()) == 0 {
 		return o
 	}

@@ -21,24 +21,24 @@ const (
 
 // first applies a rule to the first n attempts of a run.
 func first(n int, smtp, http script.Builder) maker {
-	return func(s Site, p Params) Outage {
-		return arm(s, p, after(0, s.Application.over(smtp, http).Times(n)), nil)
+	return func(a *Application, p Params) Outage {
+		return arm(a, p, after(0, a.over(smtp, http).Times(n)), nil)
 	}
 }
 
 // aThird applies a rule to the first attempt of a third of the messages. They are counted, not drawn, so
 // each seed has the same.
 func aThird(smtp, http script.Builder) maker {
-	return func(s Site, p Params) Outage {
-		b, n := s.Application.over(smtp, http).First(1), s.Application.sends()
+	return func(a *Application, p Params) Outage {
+		b, n := a.over(smtp, http).First(1), a.sends()
 		if n < someOf {
-			return arm(s, p, after(0, b.Times(n)), nil)
+			return arm(a, p, after(0, b.Times(n)), nil)
 		}
 		rules := after(0, b.Times(1))
-		for _, gap := range s.Application.gaps() {
+		for _, gap := range a.gaps() {
 			rules = append(rules, after(gap, b.Times(1))...)
 		}
-		return arm(s, p, rules, nil)
+		return arm(a, p, rules, nil)
 	}
 }
 
@@ -56,42 +56,41 @@ func (a *Application) gaps() (gaps []int) {
 }
 
 // greylisted rejects each recipient once, or with [Application.LastEmail] only the next customer.
-func greylisted(s Site, p Params) Outage {
-	a := s.Application
+func greylisted(a *Application, p Params) Outage {
 	b := a.over(script.On(smtp.StageRcpt, script.Reply).Code(451), script.On(resendapi.StageRequest, script.Reply).Code(503)).First(1)
 	if a.LastEmail {
-		return arm(s, p, after(0, b.To(literal(a.NextCustomer())).Times(1)), nil)
+		return arm(a, p, after(0, b.To(literal(a.NextCustomer())).Times(1)), nil)
 	}
 	if !a.HTTP {
-		return arm(s, p, after(0, b), nil)
+		return arm(a, p, after(0, b), nil)
 	}
 	// The API counts attempts by their key, and a client may take a new key for each attempt.
 	if !a.SameCustomers || !a.singly() {
-		return arm(s, p, after(0, b.Times(a.sends())), nil)
+		return arm(a, p, after(0, b.Times(a.sends())), nil)
 	}
 	var rules []script.Rule
 	for _, address := range a.customers() {
 		rules = append(rules, b.To(literal(address)).Times(1).Rule())
 	}
-	return arm(s, p, rules, nil)
+	return arm(a, p, rules, nil)
 }
 
 // rateLimited reaches the limit after half of the emails, however fast they come. It ends in real
 // time, because the application's clock may be moved afterwards.
-func rateLimited(s Site, p Params) Outage {
-	a, before := s.Application, 0
+func rateLimited(a *Application, p Params) Outage {
+	before := 0
 	if a.singly() {
 		before = len(a.Usual) / 2
 	}
 	limit := a.over(
 		script.On(smtp.StageMail, script.Reply).Code(450).Text("too many emails, slow down"),
 		script.On(resendapi.StageRequest, script.Reply).Code(429).Error("rate_limit_exceeded").For(limitedFor))
-	return arm(s, p, after(before, limit), func(ctx context.Context, r *armed) (Witness, error) {
+	return arm(a, p, after(before, limit), func(ctx context.Context, r *armed) (Witness, error) {
 		defer r.remove()
 		if err := r.until(ctx, r.Wait, r.applied); err != nil {
 			return Witness{}, err
 		}
-		err := For(limitedFor)(ctx)
+		err := lastFor(ctx, limitedFor)
 		return r.witness(), err
 	})
 }

@@ -20,13 +20,12 @@ const serviceAway = 5 * time.Second
 // meanwhile. With [Application.LastEmail] only one email waits, and nobody orders until it has arrived.
 // The long faults choose another moment if they can: see [stepWatch.takeFromIdle].
 func eachService(way string) maker {
-	return func(s Site, p Params) Outage {
-		a := s.Application
+	return func(a *Application, p Params) Outage {
 		var rules []script.Rule
 		if a.Order == nil {
 			rules = append(rules, a.hold(afterStoring).Rule())
 		}
-		return watching(s, p, rules, func(w *stepWatch, ctx context.Context) error {
+		return watching(a, p, rules, func(w *stepWatch, ctx context.Context) error {
 			held := map[int64]bool{}
 			services := slices.DeleteFunc(a.Services(), func(s application.Service) bool { return !a.chosen(s.Name) || a.Settled.has(s.Name, false) })
 			for i, service := range services {

@@ -30,8 +30,7 @@ type Silence struct {
 
 // silentConnection never greets the first connection. If the application has opened its connection
 // before, that one never answers MAIL. An API stores nothing for a sender that has given up.
-func silentConnection(s Site, p Params) Outage {
-	a := s.Application
+func silentConnection(a *Application, p Params) Outage {
 	if len(a.Usual) < 2 {
 		return Outage{Unavailable: Inapplicable("the application sends a single email, so none can wait behind it")}
 	}
@@ -43,7 +42,7 @@ func silentConnection(s Site, p Params) Outage {
 	for _, stage := range stages {
 		rules = append(rules, script.On(stage, script.HoldUntilReleased).For(time.Hour).Discard().Rule())
 	}
-	return arm(s, p, rules, keepSilent)
+	return arm(a, p, rules, keepSilent)
 }
 
 // keepSilent returns when the sender hangs up, when all other emails have arrived, or when it has waited too long.
@@ -87,7 +86,7 @@ func (r *armed) firstSender(ctx context.Context) (script.Hold, error) {
 	for seen := map[int64]bool{}; ; {
 		hold, err := r.nextHold(ctx, r.Wait, seen)
 		if err == nil {
-			err = For(probe - time.Duration(evidence.Now()-hold.Since))(ctx)
+			err = lastFor(ctx, probe-time.Duration(evidence.Now()-hold.Since))
 		}
 		if err != nil || r.waits(hold) {
 			return hold, err

@@ -1,59 +1,72 @@
-package traits
+package faults
 
 import (
+	"cmp"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
+	"mailproof/internal/docgen"
 )
 
-func TestEachFaultHasOneRow(t *testing.T) {
-	var inCatalogue, inTable []string
-	for _, k := range faults.Kinds(faults.InApplications) {
-		inCatalogue = append(inCatalogue, k.Name)
+func TestEachFaultHasItsOwnNameAndPriority(t *testing.T) {
+	names, priorities := map[string]bool{}, map[int]bool{}
+	for _, k := range table {
+		require.False(t, names[k.Name], "%s has two rows", k.Name)
+		require.False(t, priorities[k.Priority], "%s has the priority of another fault", k.Name)
+		names[k.Name], priorities[k.Priority] = true, true
 	}
-	for _, f := range table {
-		inTable = append(inTable, f.Name)
-	}
-	require.ElementsMatch(t, inCatalogue, inTable)
 }
 
-func TestEachRowIsCompleteAndAgreesWithTheCatalogue(t *testing.T) {
-	for _, k := range faults.Kinds(faults.InApplications) {
-		f := Of(k.Name)
-		require.NotEmpty(t, f.Trigger, k.Name)
-		require.NotZero(t, f.Family, k.Name)
-		require.Equal(t, k.Needs&faults.NeedsCancel != 0, f.Field == Cancel, k.Name)
-		require.Equal(t, k.Needs&faults.NeedsFlood != 0, f.Field == Flood, k.Name)
-		require.Equal(t, f.Family == Steps, Priority(f.AtFinalDot) >= 0, k.Name)
+func TestEachRowIsComplete(t *testing.T) {
+	for _, k := range table {
+		require.NotEmpty(t, k.Text, k.Name)
+		require.NotEmpty(t, k.Effect, k.Name)
+		require.NotNil(t, k.Make, k.Name)
+		require.NotEmpty(t, k.Advice.Lost, k.Name)
+		require.NotEmpty(t, k.Advice.Avoidable, k.Name)
+		require.NotEmpty(t, k.Trigger, k.Name)
+		require.NotZero(t, k.Family, k.Name)
+		require.Positive(t, k.Priority, k.Name)
+		require.Equal(t, k.Family == FamilySteps, Of(k.AtFinalDot).Name != "", k.Name)
 	}
 }
 
 func TestAFaultThatEndsTheSenderHasABacklog(t *testing.T) {
-	for _, k := range faults.Kinds(faults.InApplications) {
+	for _, k := range table {
 		ends := k.Effect == evidence.Killed || k.Effect == evidence.Stopped
 		drawsItsMoments := k.Name == "killed-at-random"
-		if ends && Of(k.Name).Family == Processes && !drawsItsMoments {
-			require.True(t, Of(k.Name).Backlog, k.Name)
+		if ends && k.Family == FamilyProcesses && !drawsItsMoments {
+			require.True(t, k.Backlog, k.Name)
 		}
 	}
 }
 
 func TestTheQuickFaultsComeFirst(t *testing.T) {
-	for i, f := range table[1:] {
-		require.False(t, f.Quick && !table[i].Quick, f.Name)
+	all := All()
+	slices.SortFunc(all, func(a, b Kind) int { return cmp.Compare(a.Priority, b.Priority) })
+	for i, k := range all[1:] {
+		require.False(t, k.Quick && !all[i].Quick, k.Name)
 	}
 }
 
 func TestAQuickTestHasWhatTheFileDeclaresAndNoLongFault(t *testing.T) {
 	var fields []Field
-	for _, f := range table {
-		if f.Quick {
-			fields = append(fields, f.Field)
-			require.Zero(t, f.Outage+f.EnoughWait, f.Name)
+	for _, k := range table {
+		if k.Quick {
+			fields = append(fields, k.Field)
+			require.Zero(t, k.Outage+k.EnoughWait, k.Name)
 		}
 	}
-	require.Subset(t, fields, []Field{Cancel, Flood, Idempotent})
+	require.Subset(t, fields, []Field{FieldCancel, FieldFlood, FieldIdempotent})
+}
+
+func TestDocsListEveryFault(t *testing.T) {
+	rows := docgen.Header("fault", "what happens")
+	for _, k := range table {
+		rows += docgen.Row(docgen.Code(k.Name), k.Text)
+	}
+	docgen.Block(t, "../../docs/reference/faults.md", "applications", rows)
 }

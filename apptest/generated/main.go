@@ -27,9 +27,9 @@ import (
 	"time"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -192,7 +192,7 @@ func checkAgainstLog(s shop, f reports.ApplicationFault, dir string) []mistake {
 	if len(r.Continued) == 0 {
 		return checkRun(s, f, r, filepath.Join(dir, f.Name))
 	}
-	if k, _ := faults.Find(faults.InApplications, f.Name); k.AfterStoring == nil {
+	if k := faults.Of(f.Name); k.AfterStoring == nil {
 		return nil
 	}
 	l, err := record.ReadLearned(dir)

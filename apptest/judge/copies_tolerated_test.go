@@ -9,8 +9,8 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
-	"mailproof/harness/faults"
 )
 
 func TestAToleratedDuplicateGetsANoteUnlessItsReplyOrItsSenderWasLost(t *testing.T) {

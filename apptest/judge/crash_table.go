@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"mailproof/apptest/facts"
-	"mailproof/apptest/traits"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
@@ -25,7 +24,7 @@ func addStepRows(result *reports.Application, records []Record) []string {
 			c := cell(result.Faults, fault, label)
 			switch {
 			case s.SendsEmail():
-				c = wholeRun(result.Faults, traits.Of(fault).AtFinalDot, s.Label())
+				c = wholeRun(result.Faults, facts.Traits(fault).AtFinalDot, s.Label())
 			case !seen:
 				if c.Label = s.Label(); slices.ContainsFunc(rows, func(other facts.StepRow) bool { return other.Labels[fault] != "" }) {
 					gaps = append(gaps, facts.Gap{Fault: fault, Label: s.Label(), Why: "that run did not see this step"})
@@ -127,10 +126,10 @@ func addCrashTable(result *reports.Application, records []Record) {
 
 // serviceColumns has the long faults only if one of them has run.
 func serviceColumns(records []Record) []string {
-	if slices.ContainsFunc(records, func(r Record) bool { return traits.Of(r.Fault).Outage > 0 }) {
+	if slices.ContainsFunc(records, func(r Record) bool { return facts.Traits(r.Fault).Outage > 0 }) {
 		return facts.ServiceFaults
 	}
-	return facts.Filter(facts.ServiceFaults, func(fault string) bool { return traits.Of(fault).Outage == 0 })
+	return facts.Filter(facts.ServiceFaults, func(fault string) bool { return facts.Traits(fault).Outage == 0 })
 }
 
 func cell(all []reports.ApplicationFault, fault, label string) reports.ApplicationCase {

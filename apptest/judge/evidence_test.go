@@ -11,10 +11,10 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
 	"mailproof/fakes/ledger"
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 func TestVerdictOnAFlood(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // hanging kills the third order 90 s after plot, which is half as long again as within.

@@ -9,9 +9,9 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // heldFor holds the reply to the email of customer 3. Customer 4 orders afterwards.

@@ -10,8 +10,8 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 )
 

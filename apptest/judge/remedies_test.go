@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 func TestALossAtAPublishHasARemedyOnlyIfItsCauseIsProved(t *testing.T) {

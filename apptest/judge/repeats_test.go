@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // resend runs order again for customer 1.

@@ -11,9 +11,9 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // instead replaces the email of customer 3 in the run with a fault.

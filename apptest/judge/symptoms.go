@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
-	"mailproof/apptest/traits"
 	"mailproof/internal/plural"
 )
 
@@ -90,7 +89,7 @@ func triggerOf(r *facts.Run, found []finding) string {
 	case r.FaultFree():
 		return "Without any fault"
 	case r.Copies > 1 && found[0].id == twoSenders:
-		return traits.Of("overlap").Trigger
+		return facts.Traits("overlap").Trigger
 	case r.Skipped != "", r.Witness == "", precedeFault(r, found):
 		return "Before any fault took effect"
 	case endedBeforeFlood(r):
@@ -106,7 +105,7 @@ func triggerOf(r *facts.Run, found []finding) string {
 	if len(cases) == 1 && cases[0] != "" {
 		return "After " + cases[0]
 	}
-	if trigger := traits.Of(r.Fault).Trigger; trigger != "" {
+	if trigger := facts.Traits(r.Fault).Trigger; trigger != "" {
 		return trigger
 	}
 	return "Under the fault " + r.Fault

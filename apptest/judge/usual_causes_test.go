@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 func TestPagingIsACauseOfMissingAndExtraEmailsOfAList(t *testing.T) {

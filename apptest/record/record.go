@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/faults"
 	"mailproof/fakes/ledger"
-	"mailproof/harness/faults"
 	"mailproof/harness/wire/joblog"
 )
 

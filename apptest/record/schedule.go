@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/harness/faults"
+	"mailproof/apptest/faults"
 	"mailproof/internal/textfile"
 )
 
@@ -115,13 +115,13 @@ func (s *Schedule) problem() error {
 		return fmt.Errorf("customers must be from 0 to %d", mostLinks)
 	}
 	var known []string
-	for _, f := range faults.Kinds(faults.InApplications) {
+	for _, f := range faults.All() {
 		if f.Once != nil {
 			known = append(known, f.Name)
 		}
 	}
 	for _, l := range s.Links() {
-		switch k, _ := faults.Find(faults.InApplications, l.Name); {
+		switch k := faults.Of(l.Name); {
 		case k.Once == nil:
 			return fmt.Errorf("fault %q is none of %s", l.Name, strings.Join(known, ", "))
 		case l.Skip < 0:

@@ -20,16 +20,13 @@ func TestEachFaultIsComplete(t *testing.T) {
 		require.NotEmpty(t, k.Effect, k.Name)
 		require.NotZero(t, k.Used, k.Name)
 		require.True(t, k.Make != nil || k.Used == InScenarios, "%s cannot be built", k.Name)
-		require.Equal(t, k.Used&InApplications != 0, k.Advice.Lost != "" && k.Advice.Avoidable != "", "advice of %s", k.Name)
 		together := k.Used&InSchedules != 0 && k.Needs&NeedsServers == 0
 		require.Equal(t, together, k.Group != Alone, "group of %s", k.Name)
 	}
-	for _, in := range []Use{BuiltIn, InApplications} {
-		seen := map[string]bool{}
-		for _, k := range Kinds(in) {
-			require.False(t, seen[k.Name], "%s has two entries", k.Name)
-			seen[k.Name] = true
-		}
+	seen := map[string]bool{}
+	for _, k := range Catalogue() {
+		require.False(t, seen[k.Name], "%s has two entries", k.Name)
+		seen[k.Name] = true
 	}
 }
 
@@ -56,7 +53,6 @@ func TestTheRecordHasTheHarmWhateverTheTargetSays(t *testing.T) {
 func TestDocsListEveryFault(t *testing.T) {
 	t.Parallel()
 	const page = "../../docs/reference/faults.md"
-	docgen.Block(t, page, "applications", applicationTable())
 	docgen.Block(t, page, "schedules", scheduleTable())
 	docgen.Block(t, page, "scenarios", scenarioTable())
 }
@@ -70,14 +66,6 @@ func TestTheManualSaysWhyTheSearchLacksAFault(t *testing.T) {
 	for _, k := range Kinds(BuiltIn) {
 		require.Equal(t, k.Used&InSchedules == 0, strings.Contains(reasons, docgen.Code(k.Name)), k.Name)
 	}
-}
-
-func applicationTable() string {
-	table := docgen.Header("fault", "what happens")
-	for _, k := range Kinds(InApplications) {
-		table += docgen.Row(docgen.Code(k.Name), k.Text)
-	}
-	return table
 }
 
 func scheduleTable() string {

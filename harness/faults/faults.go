@@ -74,14 +74,6 @@ type Witness struct {
 	Held, Refused []evidence.Span
 	// Early: see [evidence.Fault].
 	Early int
-	// Rejected are the addresses that the mail server refuses permanently: see [evidence.RejectedAddress].
-	Rejected []string
-	// Deferred is an address that gets 450 until the fault is cleaned up.
-	Deferred string
-	// Silence is set if a connection still waits for an answer: see [evidence.WaitingEmail].
-	Silence *Silence
-	// Note is a sentence about what the fault had to leave untested.
-	Note string
 }
 
 // ErrPanic marks a panic inside a fault: the harness is broken, not the system.

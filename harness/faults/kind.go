@@ -35,30 +35,16 @@ type Kind struct {
 	Certain bool
 	// Unready says that a process must report that it is not ready meanwhile.
 	Unready bool
-
-	// Copies of each process of an application that may have copies; 0 means one.
-	Copies int
-	// Advice is what usually helps an application that fails.
-	Advice Advice
-	// AfterStoring, if set, builds the same fault for the moment at which the mail server has stored the email.
-	// "mailproof test" injects it in a second run, on a fresh copy of the application.
-	AfterStoring func(Site, Params) Outage
-	// Once is nil unless the search of an application draws it.
-	Once *Once
 }
-
-// Advice is what usually helps against lost emails, and against avoidable duplicates.
-type Advice struct{ Lost, Avoidable string }
 
 // Use is a set of places in which a fault is injected.
 type Use uint8
 
 const (
-	InScenarios    Use = 1 << iota // mailproof chaos
-	InSchedules                    // mailproof search, and schedule files
-	InApplications                 // mailproof test
+	InScenarios Use = 1 << iota // mailproof chaos
+	InSchedules                 // mailproof search, and schedule files
 
-	// BuiltIn are the faults of the notification system. No two of them have the same name.
+	// BuiltIn are all faults of the [Catalogue]. No two of them have the same name.
 	BuiltIn = InScenarios | InSchedules
 )
 
@@ -82,16 +68,16 @@ const (
 	NeedsOAuth    // the system logs in to the SMTP server with a token
 
 	// NeedsList: the system looks UNKNOWN emails up in the list of a mail API, which takes seconds for each.
-	NeedsList Needs = 1 << 16 // behind those of applications
+	NeedsList
 	// NeedsSweeper: it takes messages that only the sweeper replaces.
-	NeedsSweeper Needs = 1 << 17
+	NeedsSweeper
 	// NeedsOneSender: it stops the only member of the bridge's group.
-	NeedsOneSender Needs = 1 << 18
+	NeedsOneSender
 	// NeedsOwnAddress: the checks attribute its replies by the recipient, so no two customers may share one. Either
 	// the reply comes before the email's key, or it is about the account, and the sender counts those by address.
-	NeedsOwnAddress Needs = 1 << 19
+	NeedsOwnAddress
 	// NeedsDelay: it uses [Params.Delay].
-	NeedsDelay Needs = 1 << 20
+	NeedsDelay
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -141,8 +127,6 @@ type Params struct {
 	Count, Every int
 	// Wait limits the wait for a session or an answer. After it, the fault has no witness.
 	Wait time.Duration
-	// Patience shortens the wait behind a silent connection; 0 does not.
-	Patience time.Duration
 	// Queue is the one that a fault of a single queue stops; "" means the ticket queue.
 	Queue string
 	// Delay makes a link slow instead of cutting it: each answer is this late.

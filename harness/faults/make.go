@@ -14,7 +14,7 @@ import (
 	"mailproof/internal/sleep"
 )
 
-// maker is a [Kind.Make]. Those of this file serve the notification system.
+// maker is a [Kind.Make].
 type maker = func(Site, Params) Outage
 
 func byTarget(pipeline, monolith maker) maker {

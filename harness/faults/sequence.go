@@ -30,9 +30,6 @@ type Outage struct {
 	// Restore restores what Inject left broken; what it returns is added to the
 	// witness. May be nil.
 	Restore func(ctx context.Context) (string, error)
-	// Later returns the witness of rules that stay after Inject, before Cleanup. Only the faults of
-	// an [Application] have it.
-	Later func() Witness
 	// Cleanup restores the service after one of them has failed or was cut short;
 	// it must tolerate a service that works. May be nil.
 	Cleanup func(ctx context.Context) error

@@ -53,9 +53,6 @@ type Site struct {
 	Record func(evidence.Record)
 	// Tokens is where the system gets its token for the mail server.
 	Tokens *Tokens
-
-	// Application is set, and nothing else, for the faults of [InApplications].
-	Application *Application
 }
 
 // Users are the customers and operators of the notification system. id is [Params.ID].

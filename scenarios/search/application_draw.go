@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"mailproof/apptest"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 )
 
 // mostChains are those of a drawn schedule. More would save starts of the application, but a later

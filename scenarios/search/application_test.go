@@ -12,15 +12,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
-	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
 
 func fullMenu() apptest.Menu {
 	return apptest.Menu{
-		Faults:    slices.DeleteFunc(faults.Kinds(faults.InApplications), func(k faults.Kind) bool { return k.Once == nil }),
+		Faults:    slices.DeleteFunc(faults.All(), func(k faults.Kind) bool { return k.Once == nil }),
 		Processes: []string{"web", "worker"}, Services: []string{"redis"}, Customers: 8, Emails: 8, Copies: true,
 	}
 }
