@@ -17,7 +17,7 @@ func runChecks(h *evidence.History, runner *runnerFindings, names ...string) (fo
 		runner = &runnerFindings{}
 	}
 	e := verify.NewEvidence(h, verify.DefaultColumns())
-	for _, c := range checkers(runner) {
+	for _, c := range Checks(runner) {
 		if slices.Contains(names, c.Name()) {
 			found = append(found, c.Check(e).Findings...)
 		}

@@ -23,7 +23,7 @@ func TestDocsListEveryCheck(t *testing.T) {
 	general := append(everyEmail(), "well-formed-history", "assurance", "provider-breach")
 	requirements := regexp.MustCompile(` \((M6|A1|A2|AC|OB|TRAP|CASE|C-)[^)]*\)`)
 	rows := map[string]string{}
-	for _, c := range slices.Concat(verify.Checkers(), checkers(nil)) {
+	for _, c := range slices.Concat(verify.Checkers(), Checks(nil)) {
 		mark := "some"
 		if slices.Contains(general, c.Name()) {
 			mark = "every"

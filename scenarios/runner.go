@@ -21,6 +21,8 @@ import (
 // others, for example because it missed a time limit, runs again alone. A failure never does.
 type Runner struct {
 	Launcher Launcher
+	// Checks is [Evaluator.Checks].
+	Checks CheckTable
 	// Dir is the run's folder; each variant gets one below it.
 	Dir  string
 	Seed uint64

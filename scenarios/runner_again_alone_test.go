@@ -97,7 +97,7 @@ func TestARunThatEndsBeforeTheRepeatIsResumed(t *testing.T) {
 	require.Equal(t, 1, before.Left)
 	require.NoError(t, reports.Write(dir, before))
 	chosen := []Scenario{finding(verify.Pass), named("other", 200)}
-	earlier, err := Resume(dir, chosen)
+	earlier, err := Evaluator{}.Resume(dir, chosen)
 	require.NoError(t, err)
 	resumed, seen := runAll(t, dir, func(r *Runner) { r.Earlier = earlier }, chosen...)
 	require.Equal(t, verify.Pass, resumed.Verdict)

@@ -16,10 +16,29 @@ import (
 	"mailproof/reports"
 )
 
-// Evaluate evaluates the evidence in a variant's folder by the checks that its history
+// CheckTable returns the checks that a scenario can name beside those of package verify. found holds
+// what was measured while the system ran, and receives what the checks measure.
+type CheckTable func(found *runnerFindings) []verify.Checker
+
+// Evaluator evaluates saved evidence.
+type Evaluator struct {
+	// Scenarios are those that a run can hold. They tell which variants may have been skipped.
+	Scenarios []Scenario
+	// Checks may be nil. A history that names a check which is not there is an error of the harness.
+	Checks CheckTable
+}
+
+func (ev Evaluator) checkers(found *runnerFindings) []verify.Checker {
+	if ev.Checks == nil {
+		return nil
+	}
+	return ev.Checks(found)
+}
+
+// evaluate evaluates the evidence in a variant's folder by the checks that its history
 // names, and adds what the runner itself found. It needs no running system, so it gives
 // the same answer a year later.
-func Evaluate(dir string) (reports.Scenario, error) {
+func (ev Evaluator) evaluate(dir string) (reports.Scenario, error) {
 	h, loadErr := evidence.Load(filepath.Join(dir, evidence.FileName))
 	found, foundErr := loadRunnerFindings(dir)
 	history, historyErr := fingerprint(filepath.Join(dir, evidence.FileName))
@@ -30,7 +49,7 @@ func Evaluate(dir string) (reports.Scenario, error) {
 	e := verify.NewEvidence(h, verify.ColumnsOf(h))
 	checked := verify.Result{Verdict: verify.Invalid}
 	if !found.NeverReady {
-		checked = e.Evaluate(checkers(&found)...)
+		checked = e.Evaluate(ev.checkers(&found)...)
 	}
 	result := reports.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
@@ -101,30 +120,10 @@ func severity(v verify.Verdict) int {
 	return slices.Index(all, v)
 }
 
-// EvaluateAgain evaluates a finished run from its evidence and returns its summary. Versions,
-// commands and times come from the earlier summary. The criteria of a gate are decided again.
-func EvaluateAgain(dir string) (reports.Summary, error) {
-	sum, err := reports.Read(dir)
-	if err != nil {
-		return sum, err
-	}
-	if sum.OfFirstRelease() {
-		return evaluateFirstRelease(dir, sum)
-	}
-	if sum.NotRun == "" || len(sum.Scenarios) > 0 { // else nothing was run, and nothing passed
-		if err := evaluateAll(dir, &sum); err != nil {
-			return sum, err
-		}
-	}
-	if sum.Gate != nil {
-		sum.Gate, err = decideGateAgain(sum)
-	}
-	return sum, err
-}
-
-func evaluateAll(dir string, sum *reports.Summary) error {
+// EvaluateRun replaces the results in the summary of a finished run with those that its evidence gives.
+func (ev Evaluator) EvaluateRun(dir string, sum *reports.Summary) error {
 	before := sum.Scenarios
-	unlisted, err := unlistedVariants(dir, before)
+	unlisted, err := ev.unlistedVariants(dir, before)
 	if err != nil {
 		return err
 	}
@@ -134,7 +133,7 @@ func evaluateAll(dir string, sum *reports.Summary) error {
 	}
 	for _, result := range before {
 		if !wasInterrupted(result) {
-			result = evaluateVariantAgain(dir, result)
+			result = ev.evaluateVariantAgain(dir, result)
 		}
 		sum.Scenarios = append(sum.Scenarios, result)
 	}
@@ -150,7 +149,7 @@ func evaluateAll(dir string, sum *reports.Summary) error {
 
 // unlistedVariants returns the folders that hold a history and are not in the summary: somebody
 // may have removed a variant that failed.
-func unlistedVariants(dir string, listed []reports.Scenario) ([]reports.Scenario, error) {
+func (ev Evaluator) unlistedVariants(dir string, listed []reports.Scenario) ([]reports.Scenario, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("the run's folder: %w", err)
@@ -161,7 +160,7 @@ func unlistedVariants(dir string, listed []reports.Scenario) ([]reports.Scenario
 			slices.ContainsFunc(listed, func(s reports.Scenario) bool { return s.Dir == e.Name() || s.First != nil && s.First.Dir == e.Name() }) {
 			continue
 		}
-		result := evaluateVariantAgain(dir, reports.Scenario{Name: e.Name(), Dir: e.Name(), Verdict: verify.HarnessError})
+		result := ev.evaluateVariantAgain(dir, reports.Scenario{Name: e.Name(), Dir: e.Name(), Verdict: verify.HarnessError})
 		noEvidence(&result, "the folder %s holds a history that the run's summary does not list", e.Name())
 		unlisted = append(unlisted, result)
 	}
@@ -172,27 +171,27 @@ func unlistedVariants(dir string, listed []reports.Scenario) ([]reports.Scenario
 // its verdict only if the harness failed before there was evidence. A history or a list of the
 // runner's findings that has changed since the run is a harness error: lines can be removed so
 // that nothing contradicts itself.
-func evaluateVariantAgain(dir string, old reports.Scenario) reports.Scenario {
-	result := evaluateRunAgain(dir, old)
+func (ev Evaluator) evaluateVariantAgain(dir string, old reports.Scenario) reports.Scenario {
+	result := ev.evaluateFolderAgain(dir, old)
 	if old.First == nil {
 		return result
 	}
-	first := evaluateRunAgain(dir, *old.First)
+	first := ev.evaluateFolderAgain(dir, *old.First)
 	if result.First = &first; first.Verdict != verify.Pass && !mayBeCrowded(first) {
 		result.Verdict, result.Findings = verify.Worse(result.Verdict, first.Verdict), slices.Concat(first.Findings, result.Findings)
 	}
 	return result
 }
 
-func evaluateRunAgain(dir string, old reports.Scenario) reports.Scenario {
+func (ev Evaluator) evaluateFolderAgain(dir string, old reports.Scenario) reports.Scenario {
 	variant := filepath.Join(dir, old.Dir)
 	if old.Dir == "" || !exists(filepath.Join(variant, evidence.FileName)) {
-		if old.Verdict != verify.HarnessError && !wasSkipped(old, variant) {
+		if old.Verdict != verify.HarnessError && !ev.wasSkipped(old, variant) {
 			noEvidence(&old, "the evidence is gone: %s is missing, so the earlier verdict does not count", filepath.Join(variant, evidence.FileName))
 		}
 		return old
 	}
-	again, err := Evaluate(variant)
+	again, err := ev.evaluate(variant)
 	if err != nil {
 		noEvidence(&old, "evaluated again: %v", err)
 		return old

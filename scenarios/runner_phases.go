@@ -106,7 +106,7 @@ func (x *variantRun) evaluate(ctx context.Context) reports.Scenario {
 	if err := x.findings.save(x.dir); err != nil {
 		return x.broken(ctx, err)
 	}
-	result, err := Evaluate(x.dir)
+	result, err := Evaluator{Checks: x.runner.Checks}.evaluate(x.dir)
 	if err != nil {
 		return x.broken(ctx, fmt.Errorf("evaluate: %w", err))
 	}

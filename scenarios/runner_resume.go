@@ -13,7 +13,7 @@ import (
 // Resume reads what an interrupted run has left in its folder. Finished variants are
 // evaluated again from their evidence; what the others left is removed, so that they
 // can be run anew.
-func Resume(dir string, chosen []Scenario) (reports.Summary, error) {
+func (ev Evaluator) Resume(dir string, chosen []Scenario) (reports.Summary, error) {
 	earlier, err := reports.Read(dir)
 	if err != nil {
 		return earlier, err
@@ -29,7 +29,7 @@ func Resume(dir string, chosen []Scenario) (reports.Summary, error) {
 	}
 	for i, result := range earlier.Scenarios {
 		if !wasInterrupted(result) {
-			earlier.Scenarios[i] = evaluateVariantAgain(dir, result)
+			earlier.Scenarios[i] = ev.evaluateVariantAgain(dir, result)
 		}
 	}
 	return earlier, nil

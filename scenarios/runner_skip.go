@@ -11,8 +11,8 @@ import (
 
 // unavailable returns why the variant cannot run here, or nil.
 func (x *variantRun) unavailable(ctx context.Context) error {
-	if x.scenario.Name == recoveryName && x.runner.Launcher.Versions().Provider == "containers" {
-		return errors.New("it needs the pg_dump of the server's version: use --provider processes")
+	if x.scenario.NeedsProcesses != "" && x.runner.Launcher.Versions().Provider == "containers" {
+		return errors.New(x.scenario.NeedsProcesses + ": use --provider processes")
 	}
 	if x.scenario.Unavailable == nil {
 		return nil
@@ -31,7 +31,9 @@ func skipped(why error) reports.Scenario {
 
 // wasSkipped reports whether a variant was never started, so that it has no folder. Only a scenario
 // that can be unavailable is believed.
-func wasSkipped(result reports.Scenario, folder string) bool {
-	return result.Verdict == verify.SkippedRun && !exists(folder) && (result.Name == recoveryName ||
-		slices.ContainsFunc(All(Draw{}), func(s Scenario) bool { return s.Name == result.Name && s.Unavailable != nil }))
+func (ev Evaluator) wasSkipped(result reports.Scenario, folder string) bool {
+	mayBeSkipped := func(s Scenario) bool {
+		return s.Name == result.Name && (s.Unavailable != nil || s.NeedsProcesses != "")
+	}
+	return result.Verdict == verify.SkippedRun && !exists(folder) && slices.ContainsFunc(ev.Scenarios, mayBeSkipped)
 }

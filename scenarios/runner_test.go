@@ -490,7 +490,7 @@ func TestEvidenceIsOnDiskBeforeItIsEvaluated(t *testing.T) {
 		require.NoError(t, x.findings.save(x.dir))
 		// Nothing is evaluated yet: the evaluation finds all it needs in the folder.
 		require.NoError(t, os.Chmod(x.dir, 0o500))
-		result, err := Evaluate(x.dir)
+		result, err := Evaluator{}.evaluate(x.dir)
 		require.NoError(t, err)
 		require.Equal(t, verify.Pass, result.Verdict, "%v", result.Findings)
 		require.NoError(t, os.Chmod(x.dir, 0o700))
@@ -671,7 +671,7 @@ func TestAResumedRunKeepsWhatWasFinishedAndRunsTheRest(t *testing.T) {
 	require.Equal(t, verify.Undecided, saved[1].Verdict)
 	require.NoError(t, reports.Write(dir, saved[1]))
 
-	earlier, err := Resume(dir, chosen)
+	earlier, err := Evaluator{}.Resume(dir, chosen)
 	require.NoError(t, err)
 	require.NoDirExists(t, filepath.Join(dir, "second-resend"), "what was not finished is run anew")
 	resumed, seen := runAll(t, dir, func(r *Runner) { r.Earlier = earlier }, chosen...)
@@ -690,7 +690,7 @@ func TestAResumedRunDoesNotKeepAVerdictWithoutItsEvidence(t *testing.T) {
 	runAll(t, dir, func(r *Runner) { r.Save = func(s reports.Summary) { saved = append(saved, s) } }, chosen...)
 	require.NoError(t, reports.Write(dir, saved[1]))
 	require.NoError(t, os.Remove(filepath.Join(dir, saved[1].Scenarios[0].Dir, evidence.FileName)))
-	earlier, err := Resume(dir, chosen)
+	earlier, err := Evaluator{}.Resume(dir, chosen)
 	require.NoError(t, err)
 	resumed, _ := runAll(t, dir, func(r *Runner) { r.Earlier = earlier }, chosen...)
 	require.Equal(t, verify.HarnessError, resumed.Verdict)

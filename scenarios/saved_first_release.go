@@ -14,7 +14,7 @@ import (
 // release's faults and sizes: what they found is quoted from the summary.
 func evaluateFirstRelease(dir string, saved reports.Summary) (sum reports.Summary, err error) {
 	sum = saved
-	if err := evaluateAll(dir, &sum); err != nil {
+	if err := NewEvaluator().EvaluateRun(dir, &sum); err != nil {
 		return sum, err
 	}
 	for i, then := range saved.Scenarios {

@@ -34,17 +34,13 @@ package scenarios
 
 import (
 	"context"
-	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/internal/spelling"
 )
 
 // Scenario is one way to break the system, under one or more policies.
@@ -84,6 +80,8 @@ type Scenario struct {
 	FaultTimeout time.Duration
 	// Unavailable returns why a variant cannot run here; it is then skipped. May be nil.
 	Unavailable func(ctx context.Context, v Variant) error
+	// NeedsProcesses says why the scenario is skipped if the servers run in containers; "": it is not.
+	NeedsProcesses string
 	// OnDemand leaves the scenario out of a run that names none.
 	OnDemand bool
 	// Quiesce bounds the wait for the system to become idle; 0 means 60 s.
@@ -320,185 +318,6 @@ func withEarlySweeper() []string {
 	return slices.DeleteFunc(everyEmail(), func(name string) bool { return name == "sweeper-explained" })
 }
 
-// Draw is how scenarios are drawn from command-line options.
-type Draw struct {
-	// RealDelays uses 10s, 1m, 5m where the requirements name them.
-	RealDelays bool
-	// CrashCell chooses cells of the crash table; nil means all.
-	CrashCell func(policy string, p CrashPoint, act string) bool
-}
-
-// All is every scenario, in the order in which they are run.
-func All(d Draw) []Scenario {
-	return append(slices.Concat([]Scenario{
-		wholeFlood(),
-		lostReply(),
-		reconcileLog(),
-		reconcilePostfixLog(),
-		reconcileWebhook(),
-		withSMS(killMidSend(), 3, lateBeforeNumber, lateAfterNumber),
-		withSMS(duplicateEvents(), 12, acceptedNumber),
-		withSMS(smtpRejectsAll(d), 12, failsAlwaysNumber),
-		smtpRefusesConnections(),
-		expiredLease(),
-		pausedAfterClaim(),
-		cancelRaces(),
-		withSMS(permanentErrors(), 10, invalidNumber, optedOutNumber, failsOnceNumber, failsAlwaysNumber, acceptedNumber),
-		mailServerDown(),
-		providerFailover(idempotent(), atMostOnce(), atLeastOnce()),
-		failoverTime("failover-refused", "the primary provider refuses connections, and single emails must reach the backup in time", "mail-server-down", failoverLimit),
-		failoverTime("failover-silent", "the primary provider is silent, and single emails must reach the backup in time", faultProviderSilent, silentLimit),
-		stalledDomain(),
-		refusedCountry(),
-		dlqReplay(),
-		marketingFlood(),
-		campaignIntake(),
-		ownMessages(),
-		experiments(),
-		queueLeaderLost(),
-		rabbitMQFaults(),
-		kafkaFaults(),
-		postgresFaults(),
-		smtpBounces(),
-		lostCommitReply(),
-		shutdown(),
-		lateDependencies(),
-		crashSample(),
-		malformedEvents(),
-		brokerOutage(),
-		offsetReset(),
-		upgrade(),
-		recovery(),
-		handover(),
-		cancelInOutage(),
-		eventBacklog(),
-		RandomInput(0),
-	}, providerLimits(), onMonolith(), kept()), crashes(d)...)
-}
-
-// ShortOf names the scenarios and variants of "make chaos": the combined test, T6.1 to T6.8 except T6.6 (marketing-flood), and
-// those that find defects which no other scenario finds. The search that follows them has the faults of the others. It
-// also kills workers under at-most-once, and loses replies under both policies without a key.
-func ShortOf(seed uint64) []string {
-	failover := []string{"idempotent", "at-most-once", "at-least-once"}[seed%3]
-	return []string{
-		wholeFloodName + "/" + defaultPolicies().Name(), "duplicate-events", "kill-mid-send/at-least-once", "smtp-rejects-all",
-		"permanent-errors", "queue-leader-lost", "lost-reply/idempotent", "lost-reply/idempotent-http", "dlq-replay",
-		"mail-server-down", "cancel-races", "provider-limits-short", "provider-failover/" + failover,
-	}
-}
-
-// Short names the scenarios of which "make chaos" runs a variant.
-func Short() []string {
-	names := ShortOf(0)
-	for i, name := range names {
-		names[i], _, _ = strings.Cut(name, "/")
-	}
-	return slices.Compact(names)
-}
-
-// Select returns what names asks for, in the order of All: scenarios, variants
-// ("kill-mid-send/at-most-once"), experiments ("lab-flag"), or the scenario of an acceptance
-// criterion ("ac5"). No names means all that are not on demand.
-func Select(all []Scenario, names []string) ([]Scenario, error) {
-	if len(names) == 0 {
-		return slices.DeleteFunc(slices.Clone(all), func(s Scenario) bool { return s.OnDemand }), nil
-	}
-	names = withoutAliases(names)
-	wanted := map[string][]string{} // scenario → policies, empty: every one
-	var chosenExperiments []string
-	for _, n := range names {
-		if isExperiment(n) {
-			chosenExperiments = append(chosenExperiments, n)
-			if _, whole := wanted[experimentsName]; !whole {
-				wanted[experimentsName] = nil
-			}
-			continue
-		}
-		if n == experimentsName {
-			chosenExperiments = experimentNames()
-		}
-		name, policy, narrowed := strings.Cut(n, "/")
-		i := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == name })
-		if i < 0 {
-			return nil, unknownScenario(n, all)
-		}
-		if !narrowed {
-			wanted[name] = nil
-			continue
-		}
-		if !slices.ContainsFunc(all[i].Variants, func(v Variant) bool { return v.Name() == policy }) {
-			return nil, fmt.Errorf("scenario %s has no variant %q; it has %s", name, policy, strings.Join(policies(all[i]), ", "))
-		}
-		if have, seen := wanted[name]; !seen || have != nil {
-			wanted[name] = append(have, policy)
-		}
-	}
-	var chosen []Scenario
-	for _, s := range all {
-		keep, ok := wanted[s.Name]
-		if !ok {
-			continue
-		}
-		if s.Name == experimentsName && len(chosenExperiments) > 0 {
-			s = experiments(chosenExperiments...)
-		}
-		if keep != nil {
-			s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v Variant) bool { return !slices.Contains(keep, v.Name()) })
-		}
-		chosen = append(chosen, s)
-	}
-	return chosen, nil
-}
-
-func unknownScenario(given string, all []Scenario) error {
-	if strings.HasPrefix(filepath.Ext(given), ".json") {
-		return fmt.Errorf("no scenario is called %q; to run a file, use --schedule", given)
-	}
-	name, _, _ := strings.Cut(given, "/")
-	return fmt.Errorf("no scenario is called %q%s (chaos --list shows all)", name, spelling.Suggest(name, slices.Values(list(all))))
-}
-
-// requirementIDs name their scenarios on the command line.
-var requirementIDs = map[string]string{
-	"t6.1": "duplicate-events", "t6.2": "kill-mid-send", "t6.3": "smtp-rejects-all", "t6.4": "permanent-errors",
-	"t6.5": "queue-leader-lost", "t6.6": "marketing-flood", "t6.7": "lost-reply", "t6.8": "dlq-replay",
-	"case-2": "broker-outage", "case-3": "offset-reset",
-	"part-commit-lost": "lost-commit-reply", "part-shutdown": "shutdown", "part-late-start": "late-dependencies", "crash-short": "crash-sample",
-}
-
-func withoutAliases(names []string) []string {
-	var plain []string
-	for _, n := range names {
-		name, policy, _ := strings.Cut(n, "/")
-		if scenario, ok := requirementIDs[strings.ToLower(name)]; ok {
-			n = strings.TrimSuffix(scenario+"/"+policy, "/")
-		}
-		if criteria, err := ChooseCriteria(Criteria(), []string{n}); err == nil {
-			plain = append(plain, criteria[0].names()...)
-			continue
-		}
-		plain = append(plain, n)
-	}
-	return plain
-}
-
-func list(all []Scenario) []string {
-	names := make([]string, len(all))
-	for i, s := range all {
-		names[i] = s.Name
-	}
-	return names
-}
-
-func policies(s Scenario) []string {
-	names := make([]string, len(s.Variants))
-	for i, v := range s.Variants {
-		names[i] = v.Name()
-	}
-	return names
-}
-
 // variantFolder returns the name of a variant's folder.
 func variantFolder(s Scenario, v Variant) string { return s.Name + "-" + v.Name() }
 
@@ -531,6 +350,3 @@ func (s Scenario) of(v Variant, seed uint64) Scenario {
 	drawn.Checks = append(drawn.Checks, s.validity...)
 	return drawn
 }
-
-// monolithPrefix begins the names of the scenarios that run on monolithd.
-const monolithPrefix = "mono-"

@@ -59,6 +59,7 @@ func recovery() Scenario {
 		Checks: []string{"recovery-as-promised", "reported-status-is-true", "quiesced", "no-unrequested-email", "content-and-recipient", "no-crash"},
 		System: fast(), Load: Load{Baseline: 5, PerSecond: 25}, Minimums: evidence.Minimums{Confirmed: 5}, Expect: 45 * time.Second,
 		FaultNames: []string{faultDataLost}, FaultsOf: func(Variant) []string { return []string{faultDataLost} },
+		NeedsProcesses: "it needs the pg_dump of the server's version",
 		Faults: func(env *Env) []faults.Fault {
 			r := &recovering{
 				Env: env, pipeline: env.Target.(*targets.Pipeline),

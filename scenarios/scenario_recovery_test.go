@@ -91,5 +91,5 @@ func TestRecoveryIsSkippedInContainers(t *testing.T) {
 	require.ErrorContains(t, why, "pg_dump")
 	result := skipped(why)
 	result.Name = recoveryName
-	require.True(t, wasSkipped(result, t.TempDir()+"/none"))
+	require.True(t, NewEvaluator().wasSkipped(result, t.TempDir()+"/none"))
 }

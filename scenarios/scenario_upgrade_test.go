@@ -57,5 +57,5 @@ func TestAVariantThatCannotRunIsSkippedWithItsReason(t *testing.T) {
 	sum, _ := runAll(t, dir, nil, s)
 	require.Equal(t, verify.SkippedRun, sum.Verdict)
 	require.Equal(t, "no history", sum.Scenarios[0].Findings[0].Text)
-	require.Equal(t, verify.SkippedRun, evaluateVariantAgain(dir, sum.Scenarios[0]).Verdict)
+	require.Equal(t, verify.SkippedRun, NewEvaluator().evaluateVariantAgain(dir, sum.Scenarios[0]).Verdict)
 }

@@ -3,13 +3,10 @@ package scenarios
 import (
 	"cmp"
 	"context"
-	"embed"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"math/rand/v2"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -239,26 +236,6 @@ func DrawCustomers(r *rand.Rand, n int, perSecond float64, monolith bool) ([]Boo
 	}
 	drawRaces(r, customers, monolith)
 	return customers, err
-}
-
-// keptSchedules have each found a defect, or catch a mutant.
-//
-//go:embed testdata/schedules
-var keptSchedules embed.FS
-
-// kept returns the scenarios of these schedules.
-func kept() (all []Scenario) {
-	files, err := fs.Glob(keptSchedules, "testdata/schedules/*.json")
-	for _, file := range files {
-		body, reading := keptSchedules.ReadFile(file)
-		schedule, loading := parseSchedule(file, body)
-		scenario, drawing := schedule.Scenario("schedule-" + strings.TrimSuffix(path.Base(file), ".json"))
-		all, err = append(all, scenario), errors.Join(err, reading, loading, drawing)
-	}
-	if err != nil {
-		panic(err) // a test reads every file
-	}
-	return all
 }
 
 // mostMarketing limits the campaign of a schedule: see also [Schedule.CheckMemory].

@@ -315,7 +315,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	}
 	if f.resume != "" { // only now, because it removes what the unfinished variants left
 		show.step(evaluatingSaved)
-		if soFar, err = scenarios.Resume(dir, chosen); err != nil {
+		if soFar, err = scenarios.NewEvaluator().Resume(dir, chosen); err != nil {
 			return "", errors.Join(err, show.stopServers(ctx, infra))
 		}
 	}
@@ -327,7 +327,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 		soFar.Search = &reports.Search{Verdict: verify.Undecided, Reason: "it has not run yet", Left: true}
 	}
 	runner := scenarios.Runner{
-		Launcher: infra, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
+		Launcher: infra, Checks: scenarios.Checks, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
 		Parallel: cmp.Or(f.atOnce, variantsAtOnce), Cores: scenarios.MachineCores(), Room: scenarios.MachineHasRoom, Earlier: soFar,
 		Save:  func(sum reports.Summary) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,

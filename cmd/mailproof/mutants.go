@@ -405,7 +405,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out 
 		return reports.Summary{}, err
 	}
 	runner := scenarios.Runner{
-		Launcher: infra, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true, Earlier: reports.Summary{Program: version()},
+		Launcher: infra, Checks: scenarios.Checks, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true, Earlier: reports.Summary{Program: version()},
 		Again: func(variants ...string) string { return run.again(p.binary, variants...) }, Watch: show,
 	}
 	sum, err := runner.Run(ctx, []scenarios.Scenario{scenario})

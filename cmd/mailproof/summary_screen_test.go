@@ -111,7 +111,7 @@ func TestLastScreenOfASavedRunAddsUp(t *testing.T) {
 	require.Regexp(t, `at-most-once +330 +330 +0 +0 +0 +0 +78 `, out, "its UNKNOWN emails have all arrived")
 	require.Regexp(t, `at-least-once +330 +330 +0 +0 +0 +\d+ allowed`, out)
 
-	resumed, err := scenarios.Resume(savedRun(t, "d26ea514-chaos"), nil)
+	resumed, err := scenarios.NewEvaluator().Resume(savedRun(t, "d26ea514-chaos"), nil)
 	require.NoError(t, err)
 	require.Equal(t, 330, resumed.Scenarios[0].Outcomes.Delivered)
 }

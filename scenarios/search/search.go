@@ -368,7 +368,7 @@ func run(ctx context.Context, on scenarios.Launcher, schedule scenarios.Schedule
 		return reports.Scenario{}, err
 	}
 	runner := scenarios.Runner{
-		Launcher: on, Dir: dir, Seed: schedule.Seed, Clock: evidence.Now, EndStalled: true,
+		Launcher: on, Checks: scenarios.Checks, Dir: dir, Seed: schedule.Seed, Clock: evidence.Now, EndStalled: true,
 		Again: func(...string) string { return "" }, Watch: silent{},
 	}
 	sum, err := runner.Run(ctx, []scenarios.Scenario{scenario})
