@@ -3,7 +3,6 @@ package scenarios
 import (
 	"math"
 	"slices"
-	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
@@ -37,11 +36,6 @@ type checking struct {
 }
 
 func (c *checking) looked(n int) { c.out.Looked += n }
-
-// unfinished reports the state of an email that has no row yet, or waits for a worker.
-func unfinished(state string) bool {
-	return state == "" || state == "pending" || state == "sending" || state == "failed"
-}
 
 func (c *checking) measure(name string, value float64, unit, note string) {
 	c.runner.measure(name, value, unit, note)
@@ -110,9 +104,6 @@ func (c *checking) delayed(key string) bool {
 	return slices.ContainsFunc(c.Faults, func(f evidence.Fault) bool { return f.Delays != nil && c.Mails[key].DelayedBy(&f) })
 }
 
-// ac6 is the bound on the tickets' p95.
-const ac6 = 5 * time.Second
-
 func recipientOf(m *verify.Mail) string {
 	for _, o := range m.Ops {
 		if o.Recipient != "" {
@@ -120,11 +111,4 @@ func recipientOf(m *verify.Mail) string {
 		}
 	}
 	return ""
-}
-
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }

@@ -9,10 +9,7 @@ import (
 	"mailproof/harness/faults"
 )
 
-const (
-	bounced            = "bounced" // the reported status of an email that bounced
-	bouncesAreReported = "bounces-are-told"
-)
+const bounced = "bounced" // the reported status of an email that bounced
 
 // reportBound is how long the booking service may take to report the last emails.
 const reportBound = 30 * time.Second

@@ -2,8 +2,6 @@ package scenarios
 
 import "mailproof/harness/verify"
 
-const cancellationsOvertake = "cancellations-overtake"
-
 const cancelsMeetSends = "cancels-meet-sends"
 
 func checkCancellationsOvertake(c *checking) {

@@ -8,11 +8,6 @@ import (
 	"mailproof/harness/verify"
 )
 
-const (
-	mailService = "notifyd"
-	idleCPU     = mailService + " CPU, idle"
-)
-
 // maxCPU is AC8's bound on the mail service while the server takes nothing,
 // percent of one core.
 const maxCPU = 30
@@ -23,7 +18,7 @@ func checkCPU(c *checking, figure string) {
 	used := cpuPercent(c.Final.Usage, mailService)
 	c.looked(measuredProcesses(c.Final.Usage, mailService))
 	c.measure(figure, used, "%", fmt.Sprintf("of one core; acceptance criterion AC8 allows %d %%", maxCPU))
-	idle, ok := c.runner.measured(idleCPU)
+	idle, ok := measurement(c.runner, idleCPU)
 	switch {
 	case !ok || !measuredAll(c.History, mailService):
 		c.find(verify.Invalid, "", "the CPU time of "+mailService+" was not measured over the faults phase")
@@ -58,4 +53,14 @@ func measuredAll(h *evidence.History, prefix string) bool {
 		}
 	}
 	return n > 0
+}
+
+// measurement returns what the runner or an earlier check has measured.
+func measurement(found *runnerFindings, name string) (float64, bool) {
+	for _, m := range found.Measured {
+		if m.Name == name {
+			return m.Value, true
+		}
+	}
+	return 0, false
 }

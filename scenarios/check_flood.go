@@ -3,7 +3,6 @@ package scenarios
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,25 +18,6 @@ type ticketLatencies struct {
 	// lateFrom and lateTo span the tickets that took ac6 or longer, from the first
 	// confirmation to the last SENT.
 	lateFrom, lateTo int64
-}
-
-// floodOps returns the acknowledged calls for the campaign as one, and the acknowledged stop.
-func floodOps(h *evidence.History) (asked, stopped *evidence.Op) {
-	for i := range h.Ops {
-		switch o := &h.Ops[i]; {
-		case o.Outcome != evidence.OpOK:
-		case o.Name == "campaign" && asked == nil:
-			asked = o
-		case o.Name == "campaign":
-			before, more := asked.Campaign, o.Campaign
-			asked = &evidence.Op{Call: asked.Call, Return: o.Return, Campaign: &evidence.Campaign{
-				Keys: slices.Concat(before.Keys, more.Keys), New: before.New + more.New, Known: before.Known + more.Known,
-			}}
-		case o.Name == "stop":
-			stopped = o
-		}
-	}
-	return asked, stopped
 }
 
 // floodCalls returns how often the campaign was submitted, and when first.
@@ -149,29 +129,6 @@ func checkBacklog(c *checking) {
 	case rows < needRows:
 		c.find(verify.Invalid, "", fmt.Sprintf("only %d marketing emails had not been claimed while tickets were measured, the minimum is %d", rows, needRows))
 	}
-}
-
-// leastWaiting is the smallest number of campaign emails that waited for their
-// first claim at any moment of [from, to], by the log of their rows.
-func leastWaiting(e *verify.Evidence, from, to int64) int {
-	waiting := 0
-	for _, key := range e.Keys {
-		m := e.Mails[key]
-		if m.Campaign == "" || len(m.Transitions) == 0 {
-			continue
-		}
-		leaves := int64(math.MaxInt64)
-		for i := range m.Transitions {
-			if m.Transitions[i].To != "PENDING" {
-				leaves = m.Transitions[i].At
-				break
-			}
-		}
-		if m.Transitions[0].At <= from && leaves > max(from, to) {
-			waiting++
-		}
-	}
-	return waiting // none arrive after the hand-over
 }
 
 // checkMarketingRate also measures what became of the campaign.

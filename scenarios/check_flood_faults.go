@@ -12,10 +12,7 @@ import (
 )
 
 const (
-	faultsMeetFlood   = "faults-meet-flood"
-	untouchedStayFast = "untouched-stay-fast"
-	ticketsGoFirst    = "tickets-go-first"
-	untouchedLatency  = "untouched tickets, to SENT"
+	untouchedLatency = "untouched tickets, to SENT"
 	// catchUp is how long a process that is ready again may work on what came meanwhile.
 	catchUp = 2 * time.Second
 )

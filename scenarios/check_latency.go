@@ -13,11 +13,6 @@ import (
 	"mailproof/reports"
 )
 
-const (
-	allTicketsFast = "all-tickets-fast"
-	othersStayFast = "others-stay-fast"
-)
-
 // checkAllTicketsFast times each ticket of the load that was not cancelled, whatever fault the ticket met.
 func checkAllTicketsFast(c *checking) {
 	limit, err := time.ParseDuration(c.Meta.Params[paramP95Limit])
@@ -31,7 +26,7 @@ func checkAllTicketsFast(c *checking) {
 	lateFrom := int64(math.MaxInt64)
 	for _, s := range samplesOf(c.Evidence) {
 		m := c.Mails[s.Key]
-		if s.Kind != "ticket" || m.MayBeCancelled() || c.bookedForReader(s.Intended) {
+		if s.Kind != "ticket" || m.MayBeCancelled() || bookedForReader(c.History, s.Intended) {
 			continue
 		}
 		stored := firstStored(m)

@@ -8,11 +8,6 @@ import (
 	"mailproof/reports"
 )
 
-const (
-	exactlyOnce         = "exactly-once"
-	nothingStaysUnknown = "nothing-stays-unknown"
-)
-
 func checkExactlyOnce(c *checking) {
 	figures := c.postfixLogFigures()
 	for _, key := range c.Keys {
@@ -71,12 +66,4 @@ func (c *checking) postfixLogFigures() *reports.PostfixLog {
 		c.runner.postfixLog = &reports.PostfixLog{}
 	}
 	return c.runner.postfixLog
-}
-
-// bookedForReader reports a ticket that the harness added before or after the load, because the log reader needs it.
-// Such tickets meet an idle system, and would improve the p95.
-func (c *checking) bookedForReader(intended int64) bool {
-	loadBegan, _, _ := c.Phase("faults")
-	loadEnded, _, ok := c.Phase(phaseReconcile)
-	return ok && (intended < loadBegan || intended >= loadEnded)
 }

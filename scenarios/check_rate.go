@@ -6,15 +6,6 @@ import (
 	"strings"
 )
 
-const (
-	rateIsLimited = "rate-is-limited"
-	// Without a full flood, each mail service may send slowMarketing emails a second. So a small
-	// campaign lasts as long as the faults.
-	slowMarketing = 10
-	// slowWorkers send them. The rate limit saves up one email for each.
-	slowWorkers = 8
-)
-
 // checkRateIsLimited allows one full bucket more whenever a process starts.
 func checkRateIsLimited(c *checking) {
 	began := map[string][]int64{} // by process

@@ -7,8 +7,6 @@ import (
 	"mailproof/harness/faults"
 )
 
-const faultReports, reportsAreRecorded = "reports-arrive", "reports-are-recorded"
-
 // checkReportsRecorded looks for each accepted report in the database's log. A system is at rest only when it has
 // accepted all reports about emails. The SMS provider repeats none, so its fault names the accepted ones.
 func checkReportsRecorded(c *checking) {

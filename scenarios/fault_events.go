@@ -121,3 +121,12 @@ func (env *Env) oldEvent(ctx context.Context, n int) (string, error) {
 	}
 	return "events", topic.ProduceRecord(ctx, topic.Topic(), id, encode(event))
 }
+
+// repeater is a target that can put a booking's events on the topic by hand; the
+// pipeline is one.
+type repeater interface {
+	Book(ctx context.Context, booking, recipient string) error
+	RepeatConfirm(ctx context.Context, booking string, foreign bool) error
+	CancelOvertakes(ctx context.Context, booking, recipient string) error
+	MailTopic() string
+}

@@ -38,30 +38,30 @@ func infraScenario(name, title string, faultNames ...string) Scenario {
 		Exclusive:  true,
 	}
 	s.System.WatchReadiness = true
-	s.Faults = func(env *Env) []faults.Fault { return env.inTurn(faultNames, usual) }
+	s.Faults = func(env *Env) []faults.Fault { return faultsInTurn(env, faultNames, usual) }
 	return s
 }
 
-// inTurn injects faults of the catalogue as a [Env.sequence].
-func (env *Env) inTurn(names []string, p faults.Params) []faults.Fault {
+// faultsInTurn injects faults of the catalogue with [outagesInTurn].
+func faultsInTurn(env *Env, names []string, p faults.Params) []faults.Fault {
 	outages := make([]faults.Outage, len(names))
 	for i, name := range names {
 		outages[i] = env.outage(name, p)
 	}
-	return env.sequence(outages...)
+	return outagesInTurn(env, outages...)
 }
 
 // usual is how strongly a scenario injects a fault. Of statements in a crowd, every third loses its answer.
 var usual = faults.Params{Lasts: outage, Every: 3, Wait: time.Minute}
 
-// sequence injects one fault after the other, each when the system has recovered.
-func (env *Env) sequence(outages ...faults.Outage) []faults.Fault {
-	return faults.Sequence(evidence.Now, env.awaitRecovery, outages...)
+// outagesInTurn injects one fault after the other, each when the system has recovered.
+func outagesInTurn(env *Env, outages ...faults.Outage) []faults.Fault {
+	return faults.Sequence(evidence.Now, func(ctx context.Context) error { return awaitRecovery(ctx, env) }, outages...)
 }
 
 // awaitRecovery waits until every process is ready and an email has been delivered since the
 // call, at most recoveryBound. checkRecovery finds a system that does not recover.
-func (env *Env) awaitRecovery(ctx context.Context) error {
+func awaitRecovery(ctx context.Context, env *Env) error {
 	before, end := env.Stored(), time.Now().Add(recoveryBound)
 	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
 		recovered := env.Stored() > before && (env.Unready == nil || len(env.Unready()) == 0)

@@ -120,12 +120,12 @@ func TestGapsAreMeasured(t *testing.T) {
 	t.Parallel()
 	var own runnerFindings
 	runChecks(infraRun(), &own, "recovers-without-restart")
-	first, ok := own.measured("longest gap without a delivery, postgres-killed")
+	first, ok := measurement(&own, "longest gap without a delivery, postgres-killed")
 	require.True(t, ok)
 	require.InDelta(t, 4.5, first, 0.001, "from the fault to the next delivery")
-	second, _ := own.measured("longest gap without a delivery, second")
+	second, _ := measurement(&own, "longest gap without a delivery, second")
 	require.InDelta(t, 5.5, second, 0.001)
-	after, _ := own.measured("first delivery after second")
+	after, _ := measurement(&own, "first delivery after second")
 	require.InDelta(t, 3.5, after, 0.001)
 }
 

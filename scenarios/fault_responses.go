@@ -47,8 +47,8 @@ func responses() []response {
 	}
 }
 
-// refusals is the fault that answers each kind of email in its own way.
-func (env *Env) refusals(all []response) *faults.MailRules {
+// refusalsOf is the fault that answers each kind of email in its own way.
+func refusalsOf(env *Env, all []response) *faults.MailRules {
 	refusals := &faults.MailRules{Title: "refusals", Server: env.Mail}
 	for _, f := range all {
 		if f.code != 0 {

@@ -5,14 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-)
-
-const (
-	// stepBound limits each wait of a step. After it, the step has no witness and the run is invalid.
-	stepBound = time.Minute
-	// replayAttempts is the number of further attempts of a replayed email.
-	replayAttempts = 2
 )
 
 // drawGap draws a pause between lo and hi at each call.
@@ -29,18 +23,25 @@ func drawGaps(r *rand.Rand, n int, lo, hi time.Duration) []time.Duration {
 	return gaps
 }
 
-func (env *Env) stoppable(name string) faults.Stoppable {
+func stoppableProcess(env *Env, name string) faults.Stoppable {
 	p, _ := env.Process(name).(faults.Stoppable)
 	return p
 }
 
-// impossible returns faults that are skipped, with the reason.
-func (env *Env) impossible(names []string, why string) []faults.Fault {
+// impossibleFaults returns faults that are skipped, with the reason.
+func impossibleFaults(env *Env, names []string, why string) []faults.Fault {
 	outages := make([]faults.Outage, len(names))
 	for i, name := range names {
 		outages[i] = faults.Outage{Title: name, Unavailable: errors.New(why)}
 	}
-	return env.sequence(outages...)
+	return outagesInTurn(env, outages...)
 }
 
 func errorOf[T any](_ T, err error) error { return err }
+
+func outcomeOf(err error) evidence.OpOutcome {
+	if err != nil {
+		return evidence.OpUnknown
+	}
+	return evidence.OpOK
+}

@@ -9,8 +9,6 @@ import (
 	"mailproof/harness/targets"
 )
 
-const faultCancelRejected = "cancellation-rejected"
-
 // cancellers is [faults.Site.Cancellers]: one for each way of a cancellation.
 func (env *Env) cancellers(id, domain string) []faults.Canceller {
 	c, r := newClients(env.Target, evidence.Now, env.Record), env.Rand(id)

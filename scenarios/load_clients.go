@@ -273,10 +273,3 @@ func (c *clients) mistake(ctx context.Context, o evidence.Op) {
 	}
 	c.record(o.Record())
 }
-
-func outcomeOf(err error) evidence.OpOutcome {
-	if err != nil {
-		return evidence.OpUnknown
-	}
-	return evidence.OpOK
-}

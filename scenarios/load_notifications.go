@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -210,23 +209,6 @@ func (p Plan) announce(t targets.Target) error {
 	return nil
 }
 
-// everyWayIn gives the first customers of a scenario what [Schedule.DrawOwnMessages] draws.
-func everyWayIn(s Scenario, customers int) Scenario {
-	s.System.SMS, s.System.OwnTemplates = true, true
-	s.Checks = append(s.Checks, "delay-is-honoured", "expiry-is-honoured")
-	s.Undelivered = func(_ Variant, p Plan) int { return p.mayExpire() }
-	adjust := s.Adjust
-	s.Adjust = func(p *Plan, r *rand.Rand) {
-		if adjust != nil {
-			adjust(p, r)
-		}
-		drawn := Schedule{Customers: p.DuringFaults[:min(customers, len(p.DuringFaults))]}
-		drawn.DrawOwnMessages(r)
-		p.Notifications = drawn.Notifications
-	}
-	return s
-}
-
 // mayExpire counts the notifications that need not arrive, although nobody cancels them.
 func (p Plan) mayExpire() (count int) {
 	for _, n := range p.Notifications {
@@ -234,3 +216,6 @@ func (p Plan) mayExpire() (count int) {
 	}
 	return count
 }
+
+// phoneNumber returns the n-th number of a kind. No country has the code 999.
+func phoneNumber(kind, n int) string { return fmt.Sprintf("+999%d%07d", kind, n) }

@@ -195,15 +195,6 @@ func drawUUID(r *rand.Rand) string {
 	return id.String()
 }
 
-// recipients of the bookings, in order of arrival.
-func recipients(bookings []Booking) []string {
-	all := make([]string, len(bookings))
-	for i, b := range bookings {
-		all[i] = b.Recipient
-	}
-	return all
-}
-
 // lateReply is longer than the way of a cancellation: outbox, Kafka, bridge.
 const lateReply = 1500 * time.Millisecond
 
@@ -227,6 +218,19 @@ func drawChanges(r *rand.Rand) (overtaken bool, then []Step) {
 	}
 }
 
-// oneOfManyDomains is for scenarios in which equal replies must not be taken to be about the account.
-// With a single domain, no sender would do that.
-func oneOfManyDomains(i int) string { return fmt.Sprintf("d%d.customers.test", i%23) }
+// groupOfCustomers returns new bookings that arrive at a fixed pace.
+func groupOfCustomers(env *Env, group string, size int, pace time.Duration) []Booking {
+	bookings := make([]Booking, size)
+	for i := range bookings {
+		id := fmt.Sprintf("%s-%d-%d", group, env.Seed, i+1)
+		bookings[i] = Booking{ID: id, Recipient: id + "@customers.test", At: Duration(time.Duration(i) * pace)}
+	}
+	return bookings
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

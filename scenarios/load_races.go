@@ -183,3 +183,5 @@ func (r *racer) learn(saw *evidence.BookingState) {
 		r.generation = max(r.generation, saw.Generation)
 	}
 }
+
+func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }

@@ -154,6 +154,3 @@ func andSMS(figure func(results) string) func(results) string {
 		return text
 	}
 }
-
-// phoneNumber returns the n-th number of a kind. No country has the code 999.
-func phoneNumber(kind, n int) string { return fmt.Sprintf("+999%d%07d", kind, n) }

@@ -94,15 +94,6 @@ func (o *runnerFindings) measure(name string, value float64, unit, note string) 
 	o.Measured = append(o.Measured, reports.Measurement{Name: name, Value: value, Unit: unit, Note: note})
 }
 
-func (o *runnerFindings) measured(name string) (float64, bool) {
-	for _, m := range o.Measured {
-		if m.Name == name {
-			return m.Value, true
-		}
-	}
-	return 0, false
-}
-
 func (o *runnerFindings) save(dir string) error {
 	body, err := json.MarshalIndent(o, "", "  ")
 	if err != nil {

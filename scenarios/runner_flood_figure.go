@@ -1,6 +1,10 @@
 package scenarios
 
 import (
+	"math"
+	"slices"
+
+	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
@@ -23,4 +27,46 @@ func floodFigure(e *verify.Evidence) *reports.Flood {
 		return nil
 	}
 	return &reports.Flood{Waiting: leastWaiting(e, asked.Return, stopped.Call), Tickets: latency}
+}
+
+// floodOps returns the acknowledged calls for the campaign as one, and the acknowledged stop.
+func floodOps(h *evidence.History) (asked, stopped *evidence.Op) {
+	for i := range h.Ops {
+		switch o := &h.Ops[i]; {
+		case o.Outcome != evidence.OpOK:
+		case o.Name == "campaign" && asked == nil:
+			asked = o
+		case o.Name == "campaign":
+			before, more := asked.Campaign, o.Campaign
+			asked = &evidence.Op{Call: asked.Call, Return: o.Return, Campaign: &evidence.Campaign{
+				Keys: slices.Concat(before.Keys, more.Keys), New: before.New + more.New, Known: before.Known + more.Known,
+			}}
+		case o.Name == "stop":
+			stopped = o
+		}
+	}
+	return asked, stopped
+}
+
+// leastWaiting is the smallest number of campaign emails that waited for their
+// first claim at any moment of [from, to], by the log of their rows.
+func leastWaiting(e *verify.Evidence, from, to int64) int {
+	waiting := 0
+	for _, key := range e.Keys {
+		m := e.Mails[key]
+		if m.Campaign == "" || len(m.Transitions) == 0 {
+			continue
+		}
+		leaves := int64(math.MaxInt64)
+		for i := range m.Transitions {
+			if m.Transitions[i].To != "PENDING" {
+				leaves = m.Transitions[i].At
+				break
+			}
+		}
+		if m.Transitions[0].At <= from && leaves > max(from, to) {
+			waiting++
+		}
+	}
+	return waiting // none arrive after the hand-over
 }

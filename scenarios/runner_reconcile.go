@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
@@ -121,4 +122,12 @@ func (x *variantRun) awaitResolved(ctx context.Context) error {
 		x.showPending(unresolved)
 	}
 	return ctx.Err()
+}
+
+// bookedForReader reports a ticket that the harness added before or after the load, because the log reader needs it.
+// Such tickets meet an idle system, and would improve the p95.
+func bookedForReader(h *evidence.History, intended int64) bool {
+	loadBegan, _, _ := h.Phase("faults")
+	loadEnded, _, ok := h.Phase(phaseReconcile)
+	return ok && (intended < loadBegan || intended >= loadEnded)
 }

@@ -53,3 +53,8 @@ func cpuPercent(usage map[string]evidence.Usage, prefix string) float64 {
 	}
 	return 100 * cpu / wall
 }
+
+const (
+	mailService = "notifyd"
+	idleCPU     = mailService + " CPU, idle"
+)

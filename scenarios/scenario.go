@@ -267,23 +267,6 @@ func fast() System {
 	}
 }
 
-// fastRetries is fast with notifyd's default deadline and lease, so that a slow send on full cores
-// does not fail. It is for a scenario that waits for neither. Its Quiesce must be at least
-// fastRetriesQuiesce.
-func fastRetries() System {
-	defaults := notifydDefaults()
-	s := fast()
-	graceInDeadlines := s.SweepGrace / s.SendDeadline // this keeps the prefetch
-	s.SendDeadline = defaults.SendDeadline
-	s.Lease = defaults.Lease
-	s.SweepGrace = graceInDeadlines * s.SendDeadline
-	return s
-}
-
-// fastRetriesQuiesce outlasts the sweeper's grace and two leases, so that a stuck email fails the
-// run, and does not leave it undecided.
-const fastRetriesQuiesce = 3 * time.Minute
-
 // ticketPrefetch returns a prefetch at which each email is claimed within the sweeper's grace,
 // even if every send takes its whole deadline. One deadline is left as a margin. 0 means the
 // system's default, also for a sweeper that is early on purpose.

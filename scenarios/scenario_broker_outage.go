@@ -79,7 +79,7 @@ func brokerOutage() Scenario {
 	s.Faults = func(env *Env) []faults.Fault {
 		w := newWaiting(env)
 		all := []faults.Fault{faults.Throttle(env.Mail, throttleLimit, throttleWindow), w}
-		return append(all, env.sequence(env.outage(faultMajority, faults.Params{Until: w.meanwhile}))...)
+		return append(all, outagesInTurn(env, env.outage(faultMajority, faults.Params{Until: w.meanwhile}))...)
 	}
 	return s
 }

@@ -57,7 +57,7 @@ func campaignIntake() Scenario {
 	s.System.DLQSyncEvery = time.Second
 	s.Faults = func(env *Env) []faults.Fault {
 		kills := faults.NewKillAtRandom(env.Process("notifyd-1"), drawGaps(env.Rand("kills"), campaignKills, 2*time.Second, 5*time.Second), new(sync.Mutex))
-		return []faults.Fault{env.refusals(readerResponses()), kills, newTwoCallers(env)}
+		return []faults.Fault{refusalsOf(env, readerResponses()), kills, newTwoCallers(env)}
 	}
 	return s
 }

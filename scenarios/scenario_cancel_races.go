@@ -58,3 +58,5 @@ func cancelRaces() Scenario {
 	}
 	return everyWayIn(s, s.Load.Bookings)
 }
+
+const faultCancelRejected = "cancellation-rejected"

@@ -52,12 +52,6 @@ const (
 	replayPace = 0.2
 )
 
-// replayer is a target whose dead emails can be replayed; the pipeline is one.
-type replayer interface {
-	DeadCount(ctx context.Context) (int, error)
-	ReplayDead(ctx context.Context, attempts int, rate float64) (targets.ReplayReport, error)
-}
-
 // replays is a background fault: the rejection of all emails, and the three replays after it.
 type replays struct {
 	*faults.Task

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
@@ -16,10 +15,8 @@ import (
 )
 
 const (
-	// backlogEvents wait in Kafka when the customers of a fault book. They repeat the cancellations of backlogBookings,
-	// which are enough to fill every partition.
-	backlogEvents   = 12_000
-	backlogBookings = 40
+	// backlogEvents wait in Kafka when the customers of a fault book. They repeat the cancellations of backlogBookings.
+	backlogEvents = 12_000
 	// backlogCustomers book before each fault, and as many during it. Every second booking was cancelled first.
 	backlogCustomers = 20
 	// backlogSales are two for each fault, and one while an instance is out of the group.
@@ -188,28 +185,6 @@ func awaitInBacklog(ctx context.Context, what string, done func() bool) error {
 		return ctx.Err()
 	}
 	return wait.Missed(fmt.Errorf("not within %s: %s", backlogTimeout, what))
-}
-
-// produceCancellations repeats the cancellations of these bookings, in so many events.
-func (env *Env) produceCancellations(ctx context.Context, cancelled []Booking, events int) error {
-	records := make([]*kgo.Record, events)
-	for i := range records {
-		booking := cancelled[i%len(cancelled)]
-		event := bookingEvent()
-		event["event_type"] = "BookingCancelled"
-		event["event_id"] = "backlog-of-" + booking.ID
-		event["booking_id"] = booking.ID
-		event["dedupe_key"] = env.Target.Key(booking.ID, 1)
-		event["data"] = map[string]any{"recipient": booking.Recipient}
-		records[i] = kgo.KeyStringRecord(booking.ID, encode(event))
-		records[i].Headers = []kgo.RecordHeader{{Key: evidence.HeaderProducer, Value: []byte("customer")}}
-	}
-	producer, err := kgo.NewClient(kgo.SeedBrokers(env.Brokers...), kgo.DefaultProduceTopic(env.Topic))
-	if err != nil {
-		return err
-	}
-	defer producer.Close()
-	return producer.ProduceSync(ctx, records...).FirstErr()
 }
 
 func (b *backlogOfEvents) slowDown(ctx context.Context, seconds float64) error {

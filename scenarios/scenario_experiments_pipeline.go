@@ -57,15 +57,6 @@ func allExperiments() []experiment {
 	}
 }
 
-// repeater is a target that can put a booking's events on the topic by hand; the
-// pipeline is one.
-type repeater interface {
-	Book(ctx context.Context, booking, recipient string) error
-	RepeatConfirm(ctx context.Context, booking string, foreign bool) error
-	CancelOvertakes(ctx context.Context, booking, recipient string) error
-	MailTopic() string
-}
-
 func (s *experimentEnv) confirm(ctx context.Context) error {
 	return s.op(ctx, "confirm", func(ctx context.Context) evidence.OpOutcome {
 		return s.Target.Confirm(ctx, s.booking.ID, s.booking.Recipient)

@@ -64,7 +64,7 @@ func handoverOutage(env *Env, c handoverCase) faults.Outage {
 	}
 	h := &handingOver{
 		handoverCase: c, env: env, desk: env.Site().Desk, customers: newClients(env.Target, evidence.Now, env.Record),
-		victim: victim, peer: env.stoppable(c.program + "-1"),
+		victim: victim, peer: stoppableProcess(env, c.program+"-1"),
 	}
 	o := faults.Outage{Title: c.fault(), Target: victim.Name(), Processes: []string{victim.Name()}, Prepare: h.prepare, Inject: h.inject}
 	if c.stops {
@@ -203,16 +203,6 @@ func (h *handingOver) breakVictim(ctx context.Context) error {
 	}
 	h.proxy.Stall(true)
 	return nil
-}
-
-// groupOfCustomers returns new bookings that arrive at a fixed pace.
-func groupOfCustomers(env *Env, group string, size int, pace time.Duration) []Booking {
-	bookings := make([]Booking, size)
-	for i := range bookings {
-		id := fmt.Sprintf("%s-%d-%d", group, env.Seed, i+1)
-		bookings[i] = Booking{ID: id, Recipient: id + "@customers.test", At: Duration(time.Duration(i) * pace)}
-	}
-	return bookings
 }
 
 func (h *handingOver) sellTickets(ctx context.Context, group string) []Booking {

@@ -17,7 +17,7 @@ func kafkaFaults() Scenario {
 	s.System.Clocks = map[string]time.Duration{"bookingd-1": behind, "notifyd-1": ahead}
 	s.Minimums.Faults++ // one clock each
 	s.Faults = func(env *Env) []faults.Fault {
-		return env.sequence(
+		return outagesInTurn(env,
 			faults.ClockWrong("bookingd-1", env.Process("bookingd-1").Log(), behind),
 			faults.ClockWrong("notifyd-1", env.Process("notifyd-1").Log(), ahead),
 			env.outage("kafka-killed", usual), env.outage("kafka-rebalance", usual),

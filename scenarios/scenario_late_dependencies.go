@@ -14,13 +14,13 @@ func lateDependencies() Scenario {
 	s.Faults = func(env *Env) []faults.Fault {
 		var all []faults.Stoppable
 		for _, p := range env.Target.Processes() {
-			stoppable := env.stoppable(p.Name())
+			stoppable := stoppableProcess(env, p.Name())
 			if stoppable == nil {
-				return env.impossible(s.FaultNames, "the target's processes cannot be asked to end")
+				return impossibleFaults(env, s.FaultNames, "the target's processes cannot be asked to end")
 			}
 			all = append(all, stoppable)
 		}
-		return env.sequence(faults.StartedBefore(env.Stack, all, env.Unready, func(process string) []string {
+		return outagesInTurn(env, faults.StartedBefore(env.Stack, all, env.Unready, func(process string) []string {
 			if strings.HasPrefix(process, mailService) {
 				return []string{"database", "RabbitMQ", "Kafka"}
 			}

@@ -35,7 +35,7 @@ func permanentErrors() Scenario {
 		Expect:             35 * time.Second,
 		FaultNames:         []string{"refusals"},
 		Faults: func(env *Env) []faults.Fault {
-			return []faults.Fault{env.refusals(responses())}
+			return []faults.Fault{refusalsOf(env, responses())}
 		},
 	}
 }

@@ -11,7 +11,7 @@ func postgresFaults() Scenario {
 	s.Proves = []string{"A2-03", "A2-10", "M6-10", "OB-02"}
 	s.System.Proxies = true
 	s.Faults = func(env *Env) []faults.Fault {
-		return env.sequence(
+		return outagesInTurn(env,
 			env.outage(killed, usual), env.outage(reset, usual),
 			env.outage(stalled, faults.Params{Lasts: 2 * outage}), // longer than the readiness waits for an answer
 		)

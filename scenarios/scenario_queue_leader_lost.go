@@ -30,14 +30,14 @@ func queueLeaderLost() Scenario {
 	s.System.Env = withoutSweeper()
 	s.Checks = append(s.Checks, "outlives-leader")
 	s.Faults = func(env *Env) []faults.Fault {
-		return env.inTurn(s.FaultNames, faults.Params{Until: env.carriedOn})
+		return faultsInTurn(env, s.FaultNames, faults.Params{Until: func(ctx context.Context) error { return carriedOn(ctx, env) }})
 	}
 	return s
 }
 
 // carriedOn returns when the system has delivered carriedMeanwhile more emails,
 // or after goneBound: whether it has is evaluated from the evidence.
-func (env *Env) carriedOn(ctx context.Context) error {
+func carriedOn(ctx context.Context, env *Env) error {
 	before, end := env.Stored(), time.Now().Add(goneBound)
 	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
 		return env.Stored() >= before+carriedMeanwhile || time.Now().After(end), nil

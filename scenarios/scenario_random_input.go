@@ -112,8 +112,6 @@ func newRandomInputs(env *Env, length time.Duration) *randomInputs {
 	return i
 }
 
-func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
-
 // text returns something that a program may not expect.
 func (i *randomInputs) text() string {
 	switch i.r.IntN(4) {

@@ -269,7 +269,7 @@ func (r *recovering) request(o evidence.Op) {
 }
 
 func (r *recovering) stop(process string) {
-	r.check(errors.Join(r.stoppable(process).Terminate(r.ctx), errorOf(r.stoppable(process).AwaitEnd(r.ctx))))
+	r.check(errors.Join(stoppableProcess(r.Env, process).Terminate(r.ctx), errorOf(stoppableProcess(r.Env, process).AwaitEnd(r.ctx))))
 }
 
 // postgres runs a program of Postgres on a database, and returns the number of lines that it prints.

@@ -54,10 +54,10 @@ func smtpBounces() Scenario {
 		}
 		steps = append(steps, faults.Outage{
 			Title: campaignAfterBounces, Target: "mail service",
-			Inject: func(ctx context.Context) (faults.Witness, error) { return env.campaignAfterBounces(ctx, rules) },
+			Inject: func(ctx context.Context) (faults.Witness, error) { return submitAfterBounces(ctx, env, rules) },
 		}, env.outage(bouncedSentAgain, usual))
 		settle := func(ctx context.Context) error {
-			err := env.awaitRecovery(ctx)
+			err := awaitRecovery(ctx, env)
 			sleep.For(ctx, 2*time.Second) // so that bounces are on their way when the next outage begins
 			return err
 		}
@@ -80,8 +80,8 @@ func bounceRules() []smtp.Rule {
 	}
 }
 
-// campaignAfterBounces ends the rules, and writes to everybody whose ticket was stored until then.
-func (env *Env) campaignAfterBounces(ctx context.Context, rules *faults.MailRules) (faults.Witness, error) {
+// submitAfterBounces ends the rules, and writes to everybody whose ticket was stored until then.
+func submitAfterBounces(ctx context.Context, env *Env, rules *faults.MailRules) (faults.Witness, error) {
 	campaign := newMarketing(env, campaignAfterBounces, "", 0)
 	for _, a := range env.Mail.Ledger() {
 		if a.Stored && !a.Open() && strings.HasSuffix(a.Recipient, "@customers.test") && !slices.Contains(campaign.recipients, a.Recipient) {
@@ -91,7 +91,7 @@ func (env *Env) campaignAfterBounces(ctx context.Context, rules *faults.MailRule
 	if err := rules.Remove(ctx); err != nil {
 		return faults.Witness{}, err
 	}
-	if err := env.awaitBounces(ctx); err != nil {
+	if err := awaitBounces(ctx, env); err != nil {
 		return faults.Witness{}, fmt.Errorf("waiting until the system has acknowledged all bounces: %w", err)
 	}
 	_, err := campaign.handOver(ctx, time.Time{})
@@ -99,7 +99,7 @@ func (env *Env) campaignAfterBounces(ctx context.Context, rules *faults.MailRule
 	return faults.Witness{Text: fmt.Sprintf("a campaign for %d customers followed the last bounce", n), Count: n}, err
 }
 
-func (env *Env) awaitBounces(ctx context.Context) error {
+func awaitBounces(ctx context.Context, env *Env) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryBound)
 	defer cancel()
 	wait := overdue.Begin(overdue.Response)

@@ -61,9 +61,9 @@ func upgrade() Scenario {
 	s.Faults = func(env *Env) []faults.Fault {
 		target, ok := env.Target.(upgradable)
 		if !ok {
-			return env.impossible(s.FaultsOf(env.Variant), "the target has no earlier release")
+			return impossibleFaults(env, s.FaultsOf(env.Variant), "the target has no earlier release")
 		}
-		return append([]faults.Fault{everyState(env.Mail, env.Variant.HTTP)}, env.sequence(upgradeSteps(env, target)...)...)
+		return append([]faults.Fault{everyState(env.Mail, env.Variant.HTTP)}, outagesInTurn(env, upgradeSteps(env, target)...)...)
 	}
 	return s
 }

@@ -72,7 +72,7 @@ func (u upgrading) stopAll(ctx context.Context) (faults.Witness, error) {
 func (u upgrading) terminate(ctx context.Context, process string) error {
 	ctx, cancel := context.WithTimeout(ctx, stepBound)
 	defer cancel()
-	p := u.stoppable(process)
+	p := stoppableProcess(u.Env, process)
 	if err := p.Terminate(ctx); err != nil {
 		return err
 	}

@@ -64,13 +64,13 @@ func (u upgrading) rolling() []faults.Outage {
 	rollBack := u.target.RollBack
 	return []faults.Outage{
 		u.thenBothSend(u.migrated()),
-		u.replaced(upgrade, faults.Ended("notifyd-replaced", u.stoppable("notifyd-1"))),
-		u.replaced(upgrade, faults.Ended("bookingd-replaced", u.stoppable("bookingd-1"))),
+		u.replaced(upgrade, faults.Ended("notifyd-replaced", stoppableProcess(u.Env, "notifyd-1"))),
+		u.replaced(upgrade, faults.Ended("bookingd-replaced", stoppableProcess(u.Env, "bookingd-1"))),
 		u.replaced(upgrade, u.killedWhileSending("notifyd-2")),
-		u.replaced(upgrade, faults.Ended("last-bookingd-replaced", u.stoppable("bookingd-2"))),
+		u.replaced(upgrade, faults.Ended("last-bookingd-replaced", stoppableProcess(u.Env, "bookingd-2"))),
 		u.replayed(),
-		u.replaced(rollBack, faults.Ended("notifyd-rolled-back", u.stoppable("notifyd-2"))),
-		u.replaced(rollBack, faults.Ended("bookingd-rolled-back", u.stoppable("bookingd-2"))),
+		u.replaced(rollBack, faults.Ended("notifyd-rolled-back", stoppableProcess(u.Env, "notifyd-2"))),
+		u.replaced(rollBack, faults.Ended("bookingd-rolled-back", stoppableProcess(u.Env, "bookingd-2"))),
 	}
 }
 

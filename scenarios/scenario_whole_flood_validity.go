@@ -16,22 +16,10 @@ const (
 	faultsHitTickets = "faults-hit-tickets"
 )
 
-// paramAimedFaults names, in a history, each fault of the schedule that is aimed at a ticket.
-const paramAimedFaults = "aimed-faults"
-
-func (s Schedule) aimedFaults() (names []string) {
-	for _, f := range s.Faults {
-		if f.AtTicket {
-			names = append(names, f.Name)
-		}
-	}
-	return names
-}
-
 func checkFloodIsWhole(c *checking) {
 	firstTicket := int64(math.MaxInt64)
 	for _, o := range c.Ops {
-		if o.Name == string(Confirm) && !c.bookedForReader(o.Intended) {
+		if o.Name == string(Confirm) && !bookedForReader(c.History, o.Intended) {
 			firstTicket = min(firstTicket, o.Call)
 		}
 	}

@@ -125,3 +125,15 @@ func (p releasing) Kill(ctx context.Context) error {
 	defer p.release()
 	return p.Process.Kill(ctx)
 }
+
+// paramAimedFaults names, in a history, each fault of the schedule that is aimed at a ticket.
+const paramAimedFaults = "aimed-faults"
+
+func (s Schedule) aimedFaults() (names []string) {
+	for _, f := range s.Faults {
+		if f.AtTicket {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}

@@ -7,6 +7,24 @@ import (
 	"mailproof/harness/faults"
 )
 
+// The checks that a schedule can get from the [CheckTable].
+const (
+	allTicketsFast        = "all-tickets-fast"
+	bouncesAreReported    = "bounces-are-told"
+	cancellationsOvertake = "cancellations-overtake"
+	exactlyOnce           = "exactly-once"
+	faultsMeetFlood       = "faults-meet-flood"
+	nothingStaysUnknown   = "nothing-stays-unknown"
+	othersStayFast        = "others-stay-fast"
+	rateIsLimited         = "rate-is-limited"
+	reportsAreRecorded    = "reports-are-recorded"
+	ticketsGoFirst        = "tickets-go-first"
+	untouchedStayFast     = "untouched-stay-fast"
+)
+
+// ac6 is the bound on the tickets' p95.
+const ac6 = 5 * time.Second
+
 // checks names everything that must hold in a run of the schedule.
 func (s Schedule) checks() []string {
 	all := everyEmail()

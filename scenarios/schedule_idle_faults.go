@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 )
@@ -76,10 +77,9 @@ func lateFaultWarnings(e *verify.Evidence) (all []string) {
 // lastEmailEnd returns the time of the last attempt or change of state. ok is false if there was no email, or if one
 // never ended.
 func lastEmailEnd(e *verify.Evidence) (end int64, ok bool) {
-	c := checking{Evidence: e}
 	for _, m := range e.Mails {
 		asked := firstAcknowledged(m)
-		if asked != nil && c.bookedForReader(asked.Intended) {
+		if asked != nil && bookedForReader(e.History, asked.Intended) {
 			continue
 		}
 		if asked != nil && unfinished(m.State()) {
@@ -95,4 +95,18 @@ func lastEmailEnd(e *verify.Evidence) (end int64, ok bool) {
 		}
 	}
 	return end, end > 0
+}
+
+// unfinished reports the state of an email that has no row yet, or waits for a worker.
+func unfinished(state string) bool {
+	return state == "" || state == "pending" || state == "sending" || state == "failed"
+}
+
+func firstAcknowledged(m *verify.Mail) *evidence.Op {
+	for _, o := range m.Ops {
+		if (o.Name == "confirm" || o.Name == "reopen" || o.Name == "campaign" || o.Name == evidence.OpNotify) && o.Outcome == evidence.OpOK {
+			return o
+		}
+	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/harness/evidence"
@@ -16,6 +17,8 @@ import (
 const (
 	// sharedReaders are in the lists of both callers. They fill several small batches.
 	sharedReaders = 120
+	// backlogBookings have their cancellations repeated in a backlog. They are enough to fill every partition.
+	backlogBookings = 40
 	// backlogBatches is the size of a backlog in a schedule, but it has at most maxBacklogEvents: three batches as shipped.
 	backlogBatches, maxBacklogEvents = 40, 1500
 )
@@ -33,7 +36,10 @@ func (env *Env) submitTwice(ctx context.Context, id string) (faults.Witness, err
 	var calls errgroup.Group
 	for _, caller := range []*marketing{first, second} {
 		caller.pace = 2 * time.Second // so that the calls overlap, and other faults can cut them off
-		calls.Go(func() error { return errorOf(caller.handOver(ctx, time.Time{})) })
+		calls.Go(func() error {
+			_, err := caller.handOver(ctx, time.Time{})
+			return err
+		})
 	}
 	if err := calls.Wait(); err != nil {
 		return faults.Witness{}, err
@@ -54,4 +60,26 @@ func (env *Env) repeatCancellations(ctx context.Context, id string) (faults.Witn
 		return faults.Witness{}, err
 	}
 	return faults.Witness{Text: fmt.Sprintf("Kafka accepted %d repeated cancellations", events), Count: events}, nil
+}
+
+// produceCancellations repeats the cancellations of these bookings, in so many events.
+func (env *Env) produceCancellations(ctx context.Context, cancelled []Booking, events int) error {
+	records := make([]*kgo.Record, events)
+	for i := range records {
+		booking := cancelled[i%len(cancelled)]
+		event := bookingEvent()
+		event["event_type"] = "BookingCancelled"
+		event["event_id"] = "backlog-of-" + booking.ID
+		event["booking_id"] = booking.ID
+		event["dedupe_key"] = env.Target.Key(booking.ID, 1)
+		event["data"] = map[string]any{"recipient": booking.Recipient}
+		records[i] = kgo.KeyStringRecord(booking.ID, encode(event))
+		records[i].Headers = []kgo.RecordHeader{{Key: evidence.HeaderProducer, Value: []byte("customer")}}
+	}
+	producer, err := kgo.NewClient(kgo.SeedBrokers(env.Brokers...), kgo.DefaultProduceTopic(env.Topic))
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	return producer.ProduceSync(ctx, records...).FirstErr()
 }

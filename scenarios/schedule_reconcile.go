@@ -69,3 +69,5 @@ func (s Schedule) reconciled(scenario *Scenario) {
 		system.Env[service+"SERVER_SESSION"], system.Env[service+"PROVIDER_PROCESSING"] = "1s", "2s"
 	}
 }
+
+const faultReports = "reports-arrive"

@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/targets"
 	"mailproof/internal/sleep"
 )
 
@@ -80,4 +81,25 @@ func (u users) ExpiringCampaign(ctx context.Context, id string) (faults.Witness,
 	}
 	w := faults.Witness{Text: fmt.Sprintf("%d marketing emails were accepted", len(m.keys)), Count: len(m.keys)}
 	return w, newMarketing(u.Env, "withdrawn-"+id, "", 0).stop(ctx)
+}
+
+const (
+	// Without a full flood, each mail service may send slowMarketing emails a second. So a small
+	// campaign lasts as long as the faults.
+	slowMarketing = 10
+	// slowWorkers send them. The rate limit saves up one email for each.
+	slowWorkers = 8
+)
+
+const (
+	// stepBound limits each wait of a step. After it, the step has no witness and the run is invalid.
+	stepBound = time.Minute
+	// replayAttempts is the number of further attempts of a replayed email.
+	replayAttempts = 2
+)
+
+// replayer is a target whose dead emails can be replayed; the pipeline is one.
+type replayer interface {
+	DeadCount(ctx context.Context) (int, error)
+	ReplayDead(ctx context.Context, attempts int, rate float64) (targets.ReplayReport, error)
 }

@@ -29,14 +29,6 @@ func samplesOf(e *verify.Evidence) []loadgen.Sample {
 	return samples
 }
 
-func firstAcknowledged(m *verify.Mail) *evidence.Op {
-	for _, o := range m.Ops {
-		if (o.Name == "confirm" || o.Name == "reopen" || o.Name == "campaign" || o.Name == evidence.OpNotify) && o.Outcome == evidence.OpOK {
-			return o
-		}
-	}
-	return nil
-}
 
 func acceptedAt(m *verify.Mail) int64 {
 	for _, a := range m.Attempts { // by first byte; the first that was stored was answered first

@@ -1,0 +1,36 @@
+package scenarios
+
+import (
+	"fmt"
+	"math/rand/v2"
+)
+
+// everyWayIn gives the first customers of a scenario what [Schedule.DrawOwnMessages] draws.
+func everyWayIn(s Scenario, customers int) Scenario {
+	s.System.SMS, s.System.OwnTemplates = true, true
+	s.Checks = append(s.Checks, "delay-is-honoured", "expiry-is-honoured")
+	s.Undelivered = func(_ Variant, p Plan) int { return p.mayExpire() }
+	adjust := s.Adjust
+	s.Adjust = func(p *Plan, r *rand.Rand) {
+		if adjust != nil {
+			adjust(p, r)
+		}
+		drawn := Schedule{Customers: p.DuringFaults[:min(customers, len(p.DuringFaults))]}
+		drawn.DrawOwnMessages(r)
+		p.Notifications = drawn.Notifications
+	}
+	return s
+}
+
+// recipients of the bookings, in order of arrival.
+func recipients(bookings []Booking) []string {
+	all := make([]string, len(bookings))
+	for i, b := range bookings {
+		all[i] = b.Recipient
+	}
+	return all
+}
+
+// oneOfManyDomains is for scenarios in which equal replies must not be taken to be about the account.
+// With a single domain, no sender would do that.
+func oneOfManyDomains(i int) string { return fmt.Sprintf("d%d.customers.test", i%23) }
