@@ -37,12 +37,12 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
+	"mailproof/apptest/joblog"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
 	"mailproof/apptest/snapshot"
 	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire/joblog"
 	"mailproof/reports"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"mailproof/apptest/wire"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire"
 )
 
 // Activity is what a process did from the call of [System.WatchActivity] on.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // role is what runs without a fault have shown of a service of the compose file.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 func TestAServerIsRecognisedByItsProgramOrItsImage(t *testing.T) {

@@ -20,7 +20,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"mailproof/apptest/application/internal/standin"
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
+	"mailproof/harness/proxybase"
 	"mailproof/internal/sleep"
 )
 
@@ -174,7 +175,7 @@ func (v server) dial(ctx context.Context, port uint16) (net.Conn, error) {
 	if c.Killed() || !c.Running() || c.address == "" {
 		return nil, os.ErrProcessDone
 	}
-	return wire.Dial(ctx, net.JoinHostPort(c.address, strconv.Itoa(int(port))))
+	return proxybase.Dial(ctx, net.JoinHostPort(c.address, strconv.Itoa(int(port))))
 }
 
 // startStandIn starts a container whose ports belong to this process, and returns its address. more are options of "docker run".

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // The name of a container is not among those that lead to the proxy.

@@ -88,7 +88,7 @@ func TestMistakeHasItsLineAndCause(t *testing.T) {
 		"env: {A: $MYSQL_URL}\n":                            "line 2: env: A: $MYSQL_URL is not set: add mysql to services",
 		bomb + "env: *a29\n":                                "more than 5000 values",
 		"env: &self {<<: *self}\n":                          "more than 5000 values",
-		strings.Repeat("#\n", mostFileBytes):                "limit of 256 KiB",
+		strings.Repeat("#\n", MostFileBytes):                "limit of 256 KiB",
 	} {
 		_, err := Load(write(t, "mailproof.yaml", "order: x\n"+text))
 		require.ErrorContains(t, err, want, clip(text))

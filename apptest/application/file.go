@@ -177,6 +177,9 @@ const (
 
 var services = []string{Postgres, MySQL, Redis, RabbitMQ, Kafka}
 
+// ServiceNames lists the services that a test can start.
+func ServiceNames() []string { return slices.Clone(services) }
+
 // otherNames are what people also call the services.
 var otherNames = map[string]string{"postgresql": Postgres, "mariadb": MySQL, "valkey": Redis}
 
@@ -310,6 +313,9 @@ func (f *File) checkServices() error {
 // processName keeps names usable in file names and on the command line.
 var processName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]*$`)
 
+// IsProcessName reports whether a file may give this name to a process.
+func IsProcessName(name string) bool { return processName.MatchString(name) }
+
 func (f *File) checkProcesses() error {
 	if len(f.Processes) > mostProcesses {
 		return f.mistake("processes", "there are %d processes; the limit is %d", len(f.Processes), mostProcesses)
@@ -320,7 +326,7 @@ func (f *File) checkProcesses() error {
 		p, field := f.Processes[name], "processes."+name
 		_, unset := expand(p.Ready, known)
 		switch {
-		case !processName.MatchString(name):
+		case !IsProcessName(name):
 			return f.mistake(field, "process %q: use letters, digits, - and _ in a name", clip(name))
 		case strings.TrimSpace(p.Run) == "":
 			return f.mistake(field, "process %s has no command: set run", name)

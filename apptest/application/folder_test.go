@@ -67,3 +67,15 @@ func TestTheMachineMayReplaceOrRemoveACoveredFile(t *testing.T) {
 	require.NoError(t, <-machine)
 	require.NoError(t, s.forgetFolders())
 }
+
+type texts = map[string]string
+
+// folderWith makes a folder with files.
+func folderWith(t *testing.T, dir string, files texts) string {
+	t.Helper()
+	for name, text := range files {
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	return dir
+}

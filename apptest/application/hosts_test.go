@@ -69,17 +69,3 @@ func TestEachOrderHasItsOwnPhone(t *testing.T) {
 	require.Equal(t, "+12025550200", f.Customer("+12025550200"))
 	require.Equal(t, Phone(1), File{Workload: "./orders"}.Customer(Phone(1)), "a workload chooses its own numbers")
 }
-
-func TestDraftKnowsTheProviders(t *testing.T) {
-	text, err := Draft(folderWith(t, t.TempDir(), texts{
-		"requirements.txt":    "boto3\ntwilio==9.0\n",
-		"app.py":              `boto3.client("sesv2"); os.environ["TWILIO_ACCOUNT_SID"]; os.environ["TWILIO_AUTH_TOKEN"]`,
-		"config/services.php": "'postmark' => ['token' => env('POSTMARK_TOKEN')]",
-	}), false)
-	require.NoError(t, err)
-	require.Contains(t, text, "# SES, Twilio:")
-	require.Contains(t, text, "TWILIO_ACCOUNT_SID: AC0")
-	require.Contains(t, text, "TWILIO_AUTH_TOKEN: dummy")
-	require.NotContains(t, text, "POSTMARK_TOKEN")
-	require.Contains(t, text, "no setting of a mail server was found")
-}

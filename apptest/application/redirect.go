@@ -12,7 +12,7 @@ import (
 
 	"mailproof/apptest/application/internal/sandbox"
 	"mailproof/apptest/application/internal/trust"
-	"mailproof/internal/sendmail"
+	"mailproof/fakes/sendmail"
 )
 
 const usualSendmail = "/usr/sbin/sendmail"

@@ -17,8 +17,8 @@ import (
 	"mailproof/internal/textfile"
 )
 
-// mostFileBytes limits mailproof.yaml.
-const mostFileBytes = 256 << 10
+// MostFileBytes limits mailproof.yaml.
+const MostFileBytes = 256 << 10
 
 // readSmall reads a file. It refuses a pipe or a device, which may never end, and which the test
 // could not read again for each fault.
@@ -35,9 +35,9 @@ func readSmall(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	data, err := io.ReadAll(io.LimitReader(f, mostFileBytes+1))
-	if len(data) > mostFileBytes {
-		return nil, fmt.Errorf("%s is larger than the limit of %d KiB: is it the right file?", path, mostFileBytes>>10)
+	data, err := io.ReadAll(io.LimitReader(f, MostFileBytes+1))
+	if len(data) > MostFileBytes {
+		return nil, fmt.Errorf("%s is larger than the limit of %d KiB: is it the right file?", path, MostFileBytes>>10)
 	}
 	return data, err
 }

@@ -20,6 +20,9 @@ var given = map[string][]string{
 	Kafka:    {"KAFKA_BROKERS", "KAFKA_TOPIC"},
 }
 
+// VariablesOf lists the variables that lead to a service, its address first.
+func VariablesOf(service string) []string { return slices.Clone(given[service]) }
+
 // givenNames has the variables that a run of the file will have, without their values.
 func (f File) givenNames() map[string]string {
 	names := slices.Clone(given[""])

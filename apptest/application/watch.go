@@ -13,9 +13,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"mailproof/apptest/joblog"
+	"mailproof/apptest/wire"
 	"mailproof/harness/infra"
-	"mailproof/harness/wire"
-	"mailproof/harness/wire/joblog"
 	"mailproof/internal/sleep"
 )
 

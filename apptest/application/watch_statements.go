@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/apptest/wire"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire"
 )
 
 // Statement is one of SQL that the database has failed by itself, or that has changed rows.

@@ -1,6 +1,6 @@
 //go:build linux
 
-package application
+package draft
 
 import (
 	"encoding/json"
@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/apptest/application"
 )
 
 func TestDraftStartsNoProcessTwice(t *testing.T) {
@@ -57,9 +59,9 @@ func TestDraftStartsNoProcessTwice(t *testing.T) {
 			project, err := json.Marshal(map[string]texts{"scripts": scripts})
 			require.NoError(t, err)
 			dir := folderWith(t, t.TempDir(), texts{"package.json": string(project), "server.js": "listen(process.env.PORT)"})
-			text, err := Draft(folderWith(t, dir, c.files), false)
+			text, err := Of(folderWith(t, dir, c.files), false)
 			require.NoError(t, err)
-			f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
+			f, err := application.Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
 			require.NoError(t, err, text)
 			got := texts{}
 			for name, p := range f.Processes {

@@ -1,4 +1,5 @@
-package application
+// Package draft is "mailproof init": it guesses mailproof.yaml from the files of an application, and runs none of them.
+package draft
 
 import (
 	"fmt"
@@ -12,10 +13,10 @@ import (
 	"mailproof/internal/textfile"
 )
 
-// Draft looks at the application in dir and writes the file that fits it best, with comments. What
+// Of looks at the application in dir and writes the file that fits it best, with comments. What
 // the files do not show is left to the author, as the order always is. compose says whether
 // "docker compose" works here.
-func Draft(dir string, compose bool) (string, error) {
+func Of(dir string, compose bool) (string, error) {
 	d := &draft{processes: map[string]string{}}
 	if err := d.look(dir); err != nil {
 		return "", err

@@ -1,14 +1,20 @@
 //go:build linux
 
-package application
+package draft
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"mailproof/apptest/application"
 )
 
 type texts = map[string]string
@@ -36,7 +42,7 @@ func TestDraftWritesOnlyWhatTheFilesShow(t *testing.T) {
 		},
 		"mysql, in a file from Windows": {
 			files: texts{".env": "\ufeffDATABASE_URL=\"mysql://shop:secret@db/shop\"\r\n# DATABASE_URL=postgres://db\r\n"},
-			env:   texts{"DATABASE_URL": "$MYSQL_URL"}, services: []string{MySQL},
+			env:   texts{"DATABASE_URL": "$MYSQL_URL"}, services: []string{application.MySQL},
 		},
 		"the driver in a URL stays": {
 			files: texts{".env": "SQLALCHEMY_DATABASE_URI=postgresql+asyncpg://a:secret@db/x\nCELERY_BROKER_URL=redis://cache/1\n"},
@@ -44,13 +50,13 @@ func TestDraftWritesOnlyWhatTheFilesShow(t *testing.T) {
 				"SQLALCHEMY_DATABASE_URI": "postgresql+asyncpg://$PGUSER:$PGPASSWORD@$PGHOST:$PGPORT/$PGDATABASE",
 				"CELERY_BROKER_URL":       "$REDIS_URL",
 			},
-			services: []string{Postgres, Redis},
+			services: []string{application.Postgres, application.Redis},
 		},
 		"sqlite needs no service": {files: texts{"app.py": `url = os.getenv("DATABASE_URL", "sqlite:///shop.db")`}},
 		"mongodb is none of ours": {files: texts{".env": "DATABASE_URL=mongodb+srv://db/shop\n"}},
 		"the library tells the database": {
 			files: texts{"db.js": "connect(process.env.DATABASE_URL)", "package.json": `{"dependencies": {"mysql2": "3"}}`},
-			env:   texts{"DATABASE_URL": "$MYSQL_URL"}, services: []string{MySQL},
+			env:   texts{"DATABASE_URL": "$MYSQL_URL"}, services: []string{application.MySQL},
 		},
 		"a URL, both parts in one, and TLS from the first byte": {
 			files: texts{".env": "EMAIL_SERVER=smtp://a:secret@mail.example:587\nSMTP_SERVER=mail.example:25\nSHOP_SMTP_PORT=465\n"},
@@ -64,7 +70,7 @@ func TestDraftWritesOnlyWhatTheFilesShow(t *testing.T) {
 				"package.json":        `{"scripts": {"start": "vite"}}`,
 			},
 			env:      texts{"DB_CONNECTION": "mysql", "DB_HOST": "$MYSQL_HOST", "DB_PASSWORD": "$MYSQL_PASSWORD", "MAIL_MAILER": "smtp", "MAIL_HOST": "$SMTP_HOST"},
-			services: []string{MySQL}, prepare: "php artisan migrate --force",
+			services: []string{application.MySQL}, prepare: "php artisan migrate --force",
 			processes: texts{"web": "php artisan serve --no-reload --port=$PORT", "worker": "php artisan queue:work"},
 		},
 		"a release runs once": {
@@ -87,16 +93,16 @@ func TestDraftWritesOnlyWhatTheFilesShow(t *testing.T) {
 		"rails reads DATABASE_URL without naming it": {
 			files:    texts{"bin/rails": "", "config/database.yml": "default:\n  adapter: mysql2\n"},
 			env:      texts{"DATABASE_URL": "mysql2://$MYSQL_USER:$MYSQL_PASSWORD@$MYSQL_HOST:$MYSQL_PORT/$MYSQL_DATABASE"},
-			services: []string{MySQL}, prepare: "bin/rails db:prepare", processes: texts{"web": "bin/rails server -p $PORT"},
+			services: []string{application.MySQL}, prepare: "bin/rails db:prepare", processes: texts{"web": "bin/rails server -p $PORT"},
 		},
 		"a library has no program": {files: texts{"go.mod": "", "shop.go": "package shop", "README.md": "Set SMTP_SERVER and DATABASE_URL."}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			text, err := Draft(folderWith(t, t.TempDir(), c.files)+"/", false)
+			text, err := Of(folderWith(t, t.TempDir(), c.files)+"/", false)
 			require.NoError(t, err)
 			require.NotContains(t, text, "secret")
 			require.NotContains(t, text, "kill: no")
-			f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
+			f, err := application.Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
 			require.NoError(t, err, text)
 			var processes texts
 			if len(f.Processes) > 0 {
@@ -112,4 +118,125 @@ func TestDraftWritesOnlyWhatTheFilesShow(t *testing.T) {
 			require.Contains(t, text, "\n# expect: ")
 		})
 	}
+}
+
+func TestDraftFindsSettingsServicesAndProcesses(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"settings.py":  "EMAIL_HOST = os.environ['EMAIL_HOST']\nEMAIL_PORT = 25\nos.environ['DATABASE_URL']",
+		"Procfile":     "web: gunicorn shop\nworker: celery worker\n",
+		"compose.yaml": "services: {cache: {image: docker.io/redis:7}}",
+		"manage.py":    "",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	text, err := Of(dir, false)
+	require.NoError(t, err)
+	_, err = application.Load(write(t, "mailproof.yaml", text))
+	require.ErrorContains(t, err, "workload is missing", "only the application's author knows it")
+	f, err := application.Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"EMAIL_HOST": "$SMTP_HOST", "DATABASE_URL": "$POSTGRES_URL"}, f.Env)
+	require.Equal(t, []string{application.Postgres, application.Redis}, f.Services)
+	require.Regexp(t, "^python3? manage.py migrate$", f.Prepare)
+	require.Equal(t, "celery worker", f.Processes["worker"].Run)
+	require.True(t, f.Processes["web"].Kill)
+}
+
+func TestDraftSkipsWhatItMayNotRead(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "pgdata"), 0))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "secret"), nil, 0))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "settings.py"), []byte("os.environ['EMAIL_HOST']"), 0o644))
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	const nobody = 65534
+	require.NoError(t, unix.Setfsuid(nobody)) // root may read everything
+	text, err := Of(dir, false)
+	require.NoError(t, unix.Setfsuid(os.Getuid()))
+	require.NoError(t, err)
+	require.Contains(t, text, "EMAIL_HOST: $SMTP_HOST")
+}
+
+func TestDraftedGoProcessGetsSignalsItself(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module shop\n"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(`package main
+
+import (
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+func main() {
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
+	println("ready")
+	<-stop
+}
+`), 0o600))
+	d := &draft{processes: map[string]string{}}
+	require.NoError(t, d.look(dir))
+	app := exec.CommandContext(t.Context(), "/bin/sh", "-c", d.processes["app"])
+	app.Dir, app.Env = dir, append(os.Environ(), "RUN_DIR="+t.TempDir())
+	said, err := app.StderrPipe()
+	require.NoError(t, err)
+	require.NoError(t, app.Start())
+	_, err = said.Read(make([]byte, 10))
+	require.NoError(t, err)
+	require.NoError(t, app.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, app.Wait())
+}
+
+func TestDraftLeavesResendsSettingsAlone(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "mail.js"), []byte("new Resend(process.env.RESEND_API_KEY)"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte("services: {shop: {build: .}}"), 0o600))
+	for _, compose := range []bool{false, true} {
+		text, err := Of(dir, compose)
+		require.NoError(t, err)
+		f, err := application.Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
+		require.NoError(t, err)
+		require.Empty(t, f.Env)
+	}
+}
+
+func TestDraftForComposeFileHasOnlyTheMailSettings(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"settings.py":           "os.environ['EMAIL_HOST'], os.environ['DATABASE_URL']",
+		"compose.yaml":          "services: {cache: {image: redis}, shop: {build: .}}",
+		"compose.override.yaml": "",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	text, err := Of(dir, true)
+	require.NoError(t, err)
+	f, err := application.Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
+	require.NoError(t, err)
+	require.Equal(t, "compose.yaml:compose.override.yaml", f.Compose)
+	require.Equal(t, map[string]string{"EMAIL_HOST": "$SMTP_HOST"}, f.Env)
+}
+
+func TestDraftKnowsTheProviders(t *testing.T) {
+	text, err := Of(folderWith(t, t.TempDir(), texts{
+		"requirements.txt":    "boto3\ntwilio==9.0\n",
+		"app.py":              `boto3.client("sesv2"); os.environ["TWILIO_ACCOUNT_SID"]; os.environ["TWILIO_AUTH_TOKEN"]`,
+		"config/services.php": "'postmark' => ['token' => env('POSTMARK_TOKEN')]",
+	}), false)
+	require.NoError(t, err)
+	require.Contains(t, text, "# SES, Twilio:")
+	require.Contains(t, text, "TWILIO_ACCOUNT_SID: AC0")
+	require.Contains(t, text, "TWILIO_AUTH_TOKEN: dummy")
+	require.NotContains(t, text, "POSTMARK_TOKEN")
+	require.Contains(t, text, "no setting of a mail server was found")
+}
+
+func write(t *testing.T, name, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
 }

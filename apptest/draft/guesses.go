@@ -1,4 +1,4 @@
-package application
+package draft
 
 import (
 	"encoding/json"
@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"mailproof/apptest/application"
 )
 
 var (
@@ -65,8 +67,8 @@ func (d *draft) unreached(services []string) (comments string) {
 		comments = "  # MAIL_SERVER: $SMTP_HOST:$SMTP_PORT   # no setting of a mail server was found: for SMTP, use the names that your application reads\n"
 	}
 	for _, service := range services {
-		if !d.reaches(given[service]...) {
-			comments += fmt.Sprintf("  # No setting for %s was found. These are always set: $%s\n", service, strings.Join(given[service], " $"))
+		if !d.reaches(application.VariablesOf(service)...) {
+			comments += fmt.Sprintf("  # No setting for %s was found. These are always set: $%s\n", service, strings.Join(application.VariablesOf(service), " $"))
 		}
 	}
 	return comments
@@ -81,7 +83,7 @@ var (
 
 // noteGaps adds a comment for a migration without a database, and for a broker without a worker.
 func (d *draft) noteGaps() {
-	hasDatabase := slices.Contains(d.services, Postgres) || slices.Contains(d.services, MySQL)
+	hasDatabase := slices.Contains(d.services, application.Postgres) || slices.Contains(d.services, application.MySQL)
 	migrates := d.migrations || migrationCommand.MatchString(d.prepare)
 	if migrates && !hasDatabase && !slices.Contains(d.doubts, severalDatabases) {
 		d.doubts = append(d.doubts, "The application has migrations, but services has no database. Unless it uses a file such as SQLite, add postgres or mysql to services, and its variables to env.")
@@ -103,8 +105,8 @@ var brokerSigns = []struct {
 	name, service, variables, libraries string
 	word                                *regexp.Regexp
 }{
-	{"RabbitMQ", RabbitMQ, "$RABBITMQ_URL", `[\w-]*(amqp|rabbit)[\w-]*|(aio-)?pika|bunny|sneakers|lapin`, regexp.MustCompile(`(?i)rabbit|amqp`)},
-	{"Kafka", Kafka, "$KAFKA_BROKERS and $KAFKA_TOPIC", `[\w-]*kafka[\w-]*|karafka|franz-go|sarama`, regexp.MustCompile(`(?i)kafka`)},
+	{"RabbitMQ", application.RabbitMQ, "$RABBITMQ_URL", `[\w-]*(amqp|rabbit)[\w-]*|(aio-)?pika|bunny|sneakers|lapin`, regexp.MustCompile(`(?i)rabbit|amqp`)},
+	{"Kafka", application.Kafka, "$KAFKA_BROKERS and $KAFKA_TOPIC", `[\w-]*kafka[\w-]*|karafka|franz-go|sarama`, regexp.MustCompile(`(?i)kafka`)},
 }
 
 // mainComposeFile names the compose file without the one that changes it.
@@ -114,7 +116,7 @@ func (d *draft) mainComposeFile() string {
 }
 
 func (d *draft) hasBroker() bool {
-	hasService := slices.Contains(d.services, Redis) || slices.Contains(d.services, RabbitMQ)
+	hasService := slices.Contains(d.services, application.Redis) || slices.Contains(d.services, application.RabbitMQ)
 	hasSetting := slices.ContainsFunc(d.names(), func(name string) bool { return strings.Contains(name, "BROKER") })
 	return hasService || hasSetting || d.celeryApp != "" || d.uses(`celery|dramatiq|huey`)
 }

@@ -1,19 +1,21 @@
 //go:build linux
 
-package application
+package draft
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/apptest/application"
 )
 
-func draftOf(t *testing.T, files texts) (string, File) {
+func draftOf(t *testing.T, files texts) (string, application.File) {
 	t.Helper()
-	text, err := Draft(folderWith(t, t.TempDir(), files), false)
+	text, err := Of(folderWith(t, t.TempDir(), files), false)
 	require.NoError(t, err)
-	f, err := Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
+	f, err := application.Load(write(t, "mailproof.yaml", strings.Replace(text, "\norder:\n", "\norder: ./order\n", 1)))
 	require.NoError(t, err, text)
 	return text, f
 }

@@ -1,4 +1,4 @@
-package application
+package draft
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"mailproof/apptest/application"
 )
 
 // findProcesses takes a Procfile at its word, and else the usual commands of the framework.
@@ -65,7 +67,7 @@ func procfileEntries(text string) (entries []started, before []string) {
 	for line := range strings.Lines(text) {
 		name, run, _ := strings.Cut(line, ":")
 		switch run = strings.TrimSpace(run); {
-		case run == "" || !processName.MatchString(name) || name == "console":
+		case run == "" || !application.IsProcessName(name) || name == "console":
 		case name == "release" || name == "postdeploy" || name == "migrate":
 			before = append(before, run)
 		default:
@@ -197,7 +199,7 @@ func (d *draft) goProgram() {
 		}
 	}
 	names := slices.Collect(maps.Keys(folders))
-	if len(names) != 1 || names[0] != "." && !processName.MatchString(path.Base(names[0])) {
+	if len(names) != 1 || names[0] != "." && !application.IsProcessName(path.Base(names[0])) {
 		return
 	}
 	folder := strings.TrimSuffix("./"+names[0], "/.")

@@ -1,4 +1,4 @@
-package application
+package draft
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"mailproof/apptest/application"
 )
 
 var (
@@ -98,10 +100,10 @@ var kinds = []struct {
 	name string
 	word *regexp.Regexp
 }{
-	{Postgres, regexp.MustCompile(`^(postg(res|is)|pg(sql|vector)?$|psql|timescale)`)},
-	{MySQL, regexp.MustCompile(`^(mysql|mariadb|trilogy)`)},
-	{Redis, regexp.MustCompile(`^(rediss?|valkey|redis-stack.*)$`)},
-	{RabbitMQ, regexp.MustCompile(`^(amqps?|pyamqp|rabbitmq)$`)},
+	{application.Postgres, regexp.MustCompile(`^(postg(res|is)|pg(sql|vector)?$|psql|timescale)`)},
+	{application.MySQL, regexp.MustCompile(`^(mysql|mariadb|trilogy)`)},
+	{application.Redis, regexp.MustCompile(`^(rediss?|valkey|redis-stack.*)$`)},
+	{application.RabbitMQ, regexp.MustCompile(`^(amqps?|pyamqp|rabbitmq)$`)},
 	{otherDatabase, regexp.MustCompile(`^(sqlite|file$|mongo(db|$)|mssql|sqlserver|sqlsrv|oracle|libsql|h2$|cockroach)`)},
 }
 
@@ -139,7 +141,7 @@ func (d *draft) schemesOf(name string) map[string]string {
 		}
 	}
 	if strings.Contains(d.said(name), "@tcp(") {
-		schemes[MySQL] = "tcp"
+		schemes[application.MySQL] = "tcp"
 	}
 	return schemes
 }
@@ -150,7 +152,7 @@ func (d *draft) images() (kinds []string) {
 	var project struct {
 		Services map[string]struct{ Image string }
 	}
-	if text := d.read(file); len(text) <= mostFileBytes {
+	if text := d.read(file); len(text) <= application.MostFileBytes {
 		_ = yaml.Unmarshal([]byte(text), &project) // Compose says better what is wrong with it
 	}
 	for _, s := range project.Services {
@@ -177,23 +179,23 @@ func (d *draft) database() []string {
 		case urlSetting.MatchString(name):
 			inCode = append(inCode, kinds...)
 		case strings.HasSuffix(name, "_PORT"):
-			inCode = append(inCode, map[string]string{"5432": Postgres, "3306": MySQL}[d.values[name]])
+			inCode = append(inCode, map[string]string{"5432": application.Postgres, "3306": application.MySQL}[d.values[name]])
 		}
 	}
 	for _, found := range adapter.FindAllStringSubmatch(d.read("config/database.yml")+d.read("prisma/schema.prisma"), -1) {
 		inFiles = append(inFiles, kindOf(found[1]))
 	}
 	for kind, libraries := range map[string]string{
-		Postgres:      `psycopg[\w-]*|asyncpg|pg|pgx|lib/pq|postgres(ql)?|postgrex`,
-		MySQL:         `mysql[\w-]*|pymysql|aiomysql|mariadb[\w-]*|trilogy`,
-		otherDatabase: `(better-|go-|aio)?sqlite3?|mongo(ose|db|id)|pymongo|mssql`,
+		application.Postgres: `psycopg[\w-]*|asyncpg|pg|pgx|lib/pq|postgres(ql)?|postgrex`,
+		application.MySQL:    `mysql[\w-]*|pymysql|aiomysql|mariadb[\w-]*|trilogy`,
+		otherDatabase:        `(better-|go-|aio)?sqlite3?|mongo(ose|db|id)|pymongo|mssql`,
 	} {
 		if d.uses(libraries) {
 			inPackages = append(inPackages, kind)
 		}
 	}
 	for _, evidence := range [][]string{chosen, inValues, inFiles, d.images(), inCode, inPackages} {
-		evidence = slices.DeleteFunc(evidence, func(kind string) bool { return kind == "" || kind == Redis || kind == RabbitMQ })
+		evidence = slices.DeleteFunc(evidence, func(kind string) bool { return kind == "" || kind == application.Redis || kind == application.RabbitMQ })
 		if slices.Sort(evidence); len(evidence) > 0 {
 			return slices.Compact(evidence)
 		}
@@ -205,7 +207,7 @@ func (d *draft) database() []string {
 }
 
 func (d *draft) service(name string) {
-	if slices.Contains(services, name) && !slices.Contains(d.services, name) {
+	if slices.Contains(application.ServiceNames(), name) && !slices.Contains(d.services, name) {
 		d.services = append(d.services, name)
 	}
 }
@@ -220,17 +222,17 @@ func (d *draft) findServices() {
 		d.prepare = "" // it might reach the machine's own database through a socket file
 		d.doubts = append(d.doubts, severalDatabases)
 	case d.lines["DATABASE_URL"] != nil:
-		database = Postgres
+		database = application.Postgres
 		d.doubts = append(d.doubts, "Nothing says what DATABASE_URL leads to. If it is not Postgres, change it and services.")
 	}
 	d.service(database)
 	for _, kind := range d.images() {
-		if kind == Redis || kind == RabbitMQ {
+		if kind == application.Redis || kind == application.RabbitMQ {
 			d.service(kind)
 		}
 	}
 	if d.uses(`sidekiq|resque|bull(mq)?|(django-)?rq|asynq`) || slices.Contains(slices.Collect(maps.Values(d.values)), "redis") {
-		d.service(Redis)
+		d.service(application.Redis)
 	}
 	for _, name := range d.names() {
 		if !otherUse.MatchString(name) {
@@ -239,11 +241,11 @@ func (d *draft) findServices() {
 		}
 	}
 	// Rails reads DATABASE_URL even if no file names it, and takes the scheme as its adapter.
-	if found := adapter.FindStringSubmatch(d.read("config/database.yml")); found != nil && kindOf(found[1]) == database && slices.Contains(services, database) {
+	if found := adapter.FindStringSubmatch(d.read("config/database.yml")); found != nil && kindOf(found[1]) == database && slices.Contains(application.ServiceNames(), database) {
 		d.env["DATABASE_URL"] = databaseURL(database, found[1])
 	}
-	if d.uses(`spring-boot[\w-]*`) && (database == Postgres || database == MySQL) {
-		d.env["SPRING_DATASOURCE_URL"] = databaseURL(database, "jdbc:"+map[string]string{Postgres: "postgresql", MySQL: "mysql"}[database])
+	if d.uses(`spring-boot[\w-]*`) && (database == application.Postgres || database == application.MySQL) {
+		d.env["SPRING_DATASOURCE_URL"] = databaseURL(database, "jdbc:"+map[string]string{application.Postgres: "postgresql", application.MySQL: "mysql"}[database])
 		if d.uses(`mariadb-java-client`) {
 			d.env["SPRING_DATASOURCE_URL"] = databaseURL(database, "jdbc:mariadb")
 		}
@@ -263,7 +265,7 @@ func (d *draft) serviceURL(name, database string) {
 		kind = kinds[0]
 	case schemes[database] != "":
 		kind = database
-	case schemes[Redis]+schemes[RabbitMQ] != "":
+	case schemes[application.Redis]+schemes[application.RabbitMQ] != "":
 		d.doubts = append(d.doubts, fmt.Sprintf("%s can lead to %s. Add the one that you use to services, and its URL to env.", name, strings.Join(kinds, " or ")))
 		return
 	case len(kinds) > 1:
@@ -279,9 +281,9 @@ func (d *draft) serviceURL(name, database string) {
 		}
 	}
 	switch {
-	case kind == Redis || kind == RabbitMQ:
-		d.set(name, "$"+given[kind][0])
-	case (kind == Postgres || kind == MySQL) && (kind == database || d.values[name] != ""):
+	case kind == application.Redis || kind == application.RabbitMQ:
+		d.set(name, "$"+application.VariablesOf(kind)[0])
+	case (kind == application.Postgres || kind == application.MySQL) && (kind == database || d.values[name] != ""):
 		d.set(name, databaseURL(kind, schemes[kind]))
 	default:
 		return
@@ -293,7 +295,7 @@ func (d *draft) serviceURL(name, database string) {
 type parts struct{ url, host, port, name, user, password string }
 
 func partsOf(database string) parts {
-	if database == MySQL {
+	if database == application.MySQL {
 		return parts{"$MYSQL_URL", "$MYSQL_HOST", "$MYSQL_PORT", "$MYSQL_DATABASE", "$MYSQL_USER", "$MYSQL_PASSWORD"}
 	}
 	return parts{"$POSTGRES_URL", "$PGHOST", "$PGPORT", "$PGDATABASE", "$PGUSER", "$PGPASSWORD"}
@@ -316,7 +318,7 @@ func databaseURL(database, scheme string) string {
 // databaseParts sets the variables that belong to one such as DB_HOST.
 func (d *draft) databaseParts(host, database string) {
 	found := partSetting.FindStringSubmatch(host)
-	if found == nil || database != Postgres && database != MySQL || strings.Contains(host, "MONGO") || strings.Contains(host, "REDIS") {
+	if found == nil || database != application.Postgres && database != application.MySQL || strings.Contains(host, "MONGO") || strings.Contains(host, "REDIS") {
 		return
 	}
 	group, p := found[1], partsOf(database)
@@ -335,7 +337,7 @@ func (d *draft) databaseParts(host, database string) {
 		}
 	}
 	for name, value := range d.values { // an example file is not read by the application
-		if kindSetting.MatchString(name) && kindOf(value) == database && processName.MatchString(value) {
+		if kindSetting.MatchString(name) && kindOf(value) == database && application.IsProcessName(value) {
 			d.env[name] = value
 		}
 	}

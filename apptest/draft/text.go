@@ -1,4 +1,4 @@
-package application
+package draft
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"mailproof/apptest/application"
 )
 
 // scheduler is the name of a process that must exist only once.
@@ -29,7 +31,7 @@ func (d *draft) text() string {
 	}
 	p("\n# How the application finds its mail server and its services.\nenv:\n%s", d.envLines(d.env, false))
 	slices.Sort(d.services)
-	p("\n# Started by mailproof, new and empty for each fault: %s.\nservices: [%s]\n", strings.Join(services, ", "), strings.Join(d.services, ", "))
+	p("\n# Started by mailproof, new and empty for each fault: %s.\nservices: [%s]\n", strings.Join(application.ServiceNames(), ", "), strings.Join(d.services, ", "))
 	p("\n# Runs once before the processes start.\n")
 	if d.prepare == "" {
 		p("# prepare: ./migrate\n")

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/apptest/joblog"
 	"mailproof/apptest/record"
-	"mailproof/harness/wire/joblog"
 )
 
 // reactionTime is how long after a step a worker that polls may begin what the step has made due.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"mailproof/apptest/application"
-	"mailproof/harness/wire/joblog"
+	"mailproof/apptest/joblog"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/wire"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

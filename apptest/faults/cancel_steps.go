@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // CancelledAtStep is the fault in which a customer cancels at each step of an email.

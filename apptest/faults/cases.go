@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/wire"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

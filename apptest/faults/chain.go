@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/apptest/wire"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

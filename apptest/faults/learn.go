@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"mailproof/apptest/application"
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // probed is what was seen in each order without a fault, and in the pause after it.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"mailproof/apptest/application"
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 	"mailproof/internal/sleep"
 )
 

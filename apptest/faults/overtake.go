@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/apptest/wire"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

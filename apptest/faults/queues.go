@@ -3,7 +3,7 @@ package faults
 import (
 	"slices"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // notePublisher remembers the process that hands a message to a broker. It looks at the request,

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/apptest/wire"
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
-	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"mailproof/apptest/wire"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire"
 )
 
 // statement notes a request that is no step while the steps are learned, and later makes it fail if the trap waits for it.

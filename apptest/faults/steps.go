@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/wire"
 	"mailproof/harness/evidence"
-	"mailproof/harness/wire"
 	"mailproof/internal/sleep"
 )
 

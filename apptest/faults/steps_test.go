@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // stepsOf learns from sightings that follow each other.

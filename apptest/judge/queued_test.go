@@ -8,8 +8,8 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/joblog"
 	"mailproof/harness/verify"
-	"mailproof/harness/wire/joblog"
 )
 
 // rejectFor fails an attempt for a customer, and ends the fault.

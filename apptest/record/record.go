@@ -13,8 +13,8 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/faults"
+	"mailproof/apptest/joblog"
 	"mailproof/fakes/ledger"
-	"mailproof/harness/wire/joblog"
 )
 
 const (

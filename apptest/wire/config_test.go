@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
+	"mailproof/harness/proxybase"
 )
 
 func TestAnotherProtocolPassesUnreadAndCanBeCut(t *testing.T) {
@@ -32,7 +33,7 @@ func TestTheBrokersOfAClusterKeepTheirAddresses(t *testing.T) {
 	defer cluster.Close()
 	p, err := wire.Start(wire.Config{
 		Protocol: wire.Kafka, Server: "kafka:9092", KeepBrokers: true,
-		Dial: func(ctx context.Context) (net.Conn, error) { return wire.Dial(ctx, cluster.ListenAddrs()[0]) },
+		Dial: func(ctx context.Context) (net.Conn, error) { return proxybase.Dial(ctx, cluster.ListenAddrs()[0]) },
 	})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, p.Close()) }()

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"mailproof/harness/wire/joblog"
+	"mailproof/apptest/joblog"
 )
 
 // newJob describes a write to a queue.

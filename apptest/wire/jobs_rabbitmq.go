@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"time"
 
-	"mailproof/harness/wire/joblog"
+	"mailproof/apptest/joblog"
 )
 
 // milliseconds reads an integer of an AMQP table, 0 if there is none with this name.

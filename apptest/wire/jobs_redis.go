@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"mailproof/harness/wire/joblog"
+	"mailproof/apptest/joblog"
 )
 
 var (

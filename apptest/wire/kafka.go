@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"mailproof/harness/proxybase"
 )
 
 // kafkaMaxRequest is the default of the broker's socket.request.max.bytes.
@@ -19,7 +21,7 @@ type kafka struct {
 }
 
 type kafkaCall struct {
-	KafkaCall
+	proxybase.KafkaCall
 	step    *Step
 	offsets map[string]int64
 	refusal []byte // the response to a rejected Produce
@@ -52,7 +54,7 @@ func (k *kafka) request() error {
 	if err := k.crowded(); err != nil {
 		return err
 	}
-	call := kafkaCall{KafkaCall: KafkaCallOf(f)}
+	call := kafkaCall{KafkaCall: proxybase.KafkaCallOf(f)}
 	switch {
 	case call.Key == kmsg.SASLHandshake && call.Version == 0: // its tokens have no header
 		return k.giveUp("the client uses version 0 of SASL")
@@ -150,7 +152,7 @@ func (k *kafka) effect(call kafkaCall, message []byte) Effect {
 	switch {
 	case err != nil:
 		return Unknown
-	case !slices.Contains(KafkaErrorCodes(response), 0):
+	case !slices.Contains(proxybase.KafkaErrorCodes(response), 0):
 		return Refused
 	case call.Key == kmsg.OffsetCommit && !k.moved(call.offsets):
 		return Unchanged // clients commit on a timer, also when they have read nothing

@@ -3,6 +3,8 @@ package wire
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"mailproof/harness/proxybase"
 )
 
 // reject replaces the Produce that k.up holds by a request that changes nothing, and returns what the client gets
@@ -11,7 +13,7 @@ import (
 //
 // The error is one that clients hand to the application without a retry. It is not about the record, which an
 // application would be right to give up.
-func (k *kafka) reject(call KafkaCall, request *kmsg.ProduceRequest) []byte {
+func (k *kafka) reject(call proxybase.KafkaCall, request *kmsg.ProduceRequest) []byte {
 	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("mailproof"))
 	k.up.replace(formatter.AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), int32(call.ID)))
 

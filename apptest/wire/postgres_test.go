@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // database is a Postgres with the table orders, and a connection that goes past the proxy.

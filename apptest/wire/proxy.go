@@ -8,7 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"mailproof/harness/wire/joblog"
+	"mailproof/apptest/joblog"
+	"mailproof/harness/proxybase"
 )
 
 // reader follows one connection. Each method handles the next message of its side, and returns an
@@ -83,12 +84,12 @@ func Start(c Config) (*Proxy, error) {
 		c.Listener = l
 	}
 	if c.Dial == nil {
-		c.Dial = func(ctx context.Context) (net.Conn, error) { return Dial(ctx, c.Server) }
+		c.Dial = func(ctx context.Context) (net.Conn, error) { return proxybase.Dial(ctx, c.Server) }
 	}
 	p := &Proxy{config: c}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	p.reachable, p.cutAll = context.WithCancel(p.ctx)
-	Accept(c.Listener, &p.all, p.serve)
+	proxybase.Accept(c.Listener, &p.all, p.serve)
 	return p, nil
 }
 
@@ -125,12 +126,12 @@ func (p *Proxy) serve(client net.Conn) {
 	defer cut()
 	server, err := p.config.Dial(ctx)
 	if err != nil {
-		Reset(client)
+		proxybase.Reset(client)
 		return
 	}
 	s := &session{
 		proxy: p, hooks: p.config.Hooks, ctx: ctx, cut: cut, client: client, server: server,
-		conn: Conn{ID: p.conns.Add(1), Client: AddrPort(client.RemoteAddr()), Proxy: AddrPort(client.LocalAddr())},
+		conn: Conn{ID: p.conns.Add(1), Client: proxybase.AddrPort(client.RemoteAddr()), Proxy: proxybase.AddrPort(client.LocalAddr())},
 		up:   newPipe(client, server), down: newPipe(server, client),
 		open: map[uint64]*Step{}, told: map[string]bool{},
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 func resp(commands ...string) (text string) {

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"slices"
 
-	"mailproof/harness/wire/joblog"
+	"mailproof/apptest/joblog"
 )
 
 // Frames and methods of AMQP 0-9-1; a method is its class and its number.

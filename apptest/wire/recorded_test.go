@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // line is a proxy whose client and server are both played by the test.

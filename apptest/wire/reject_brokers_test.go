@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 const ann = "ann@example.com"

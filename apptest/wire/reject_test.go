@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 // rejectOnce returns a hook that rejects the first step or statement of a name.

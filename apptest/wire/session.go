@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"mailproof/harness/proxybase"
 )
 
 const (
@@ -59,7 +61,7 @@ type session struct {
 
 func (s *session) run(r reader) {
 	stop := context.AfterFunc(s.ctx, func() {
-		Reset(s.client)
+		proxybase.Reset(s.client)
 		_ = s.server.Close()
 	})
 	var both sync.WaitGroup

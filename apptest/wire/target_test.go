@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/harness/wire"
+	"mailproof/apptest/wire"
 )
 
 func TestARedisStepTellsItsKeyAndTaskWithoutIDs(t *testing.T) {

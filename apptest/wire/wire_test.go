@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/joblog"
+	"mailproof/apptest/wire"
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
-	"mailproof/harness/wire"
-	"mailproof/harness/wire/joblog"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"mailproof/apptest/application"
+	"mailproof/apptest/draft"
 	"mailproof/apptest/schema"
 )
 
@@ -44,7 +44,7 @@ and begin mailproof.yaml with this line:
 				dir = args[0]
 			}
 			compose := exec.CommandContext(cmd.Context(), "docker", "compose", "ls").Run() == nil
-			text, err := application.Draft(dir, compose)
+			text, err := draft.Of(dir, compose)
 			if err != nil {
 				return usage(err)
 			}

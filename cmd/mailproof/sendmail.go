@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/fakes/cli"
-	"mailproof/internal/sendmail"
+	"mailproof/fakes/sendmail"
 	"mailproof/internal/visible"
 )
 

@@ -1,10 +1,11 @@
-package wire
+package proxybase
 
 import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -17,31 +18,31 @@ type KafkaCall struct {
 
 // KafkaCallOf reads a request without its size.
 func KafkaCallOf(request []byte) KafkaCall {
-	f := fields(request)
-	return KafkaCall{Key: kmsg.Key(f.big(2)), Version: int16(f.big(2)), ID: uint32(f.big(4))}
+	r := kbin.Reader{Src: request}
+	return KafkaCall{Key: kmsg.Key(r.Int16()), Version: r.Int16(), ID: r.Uint32()}
 }
 
 // Request returns an empty one of this kind, and the body of a request without its size.
 func (c KafkaCall) Request(request []byte) (empty kmsg.Request, body []byte, err error) {
-	f, empty := fields(request), c.Key.Request()
+	r, empty := kbin.Reader{Src: request}, c.Key.Request()
 	empty.SetVersion(c.Version)
-	f.skip(8)
-	f.skip(int(int16(f.big(2)))) // the client's id
-	if c.Version > empty.MaxVersion() || empty.IsFlexible() && f.big(1) != 0 {
+	r.Span(8)
+	r.NullableString() // the client's id
+	if c.Version > empty.MaxVersion() || empty.IsFlexible() && r.Int8() != 0 {
 		return nil, nil, c.tooNew()
 	}
-	return empty, f, nil
+	return empty, r.Src, nil
 }
 
 // Response reads one without its size.
 func (c KafkaCall) Response(message []byte) (kmsg.Response, error) {
-	f, response := fields(message), c.Key.Response()
+	r, response := kbin.Reader{Src: message}, c.Key.Response()
 	response.SetVersion(c.Version)
-	f.skip(4)
-	if c.Version > response.MaxVersion() || response.IsFlexible() && f.big(1) != 0 {
+	r.Span(4)
+	if c.Version > response.MaxVersion() || response.IsFlexible() && r.Int8() != 0 {
 		return nil, c.tooNew()
 	}
-	if err := response.ReadFrom(f); err != nil {
+	if err := response.ReadFrom(r.Src); err != nil {
 		return nil, fmt.Errorf("response to %s: %w", c.Key.Name(), err)
 	}
 	return response, nil

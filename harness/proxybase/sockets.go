@@ -1,4 +1,6 @@
-package wire
+// Package proxybase has what the proxies of the harness share with those of "mailproof test": their sockets, and
+// the messages of Kafka.
+package proxybase
 
 import (
 	"context"

@@ -19,5 +19,5 @@ python3 -m venv "$dir/venv"
 export MAILPIT MAILPIT_CLIENTS=$dir
 go test -vet=off -count=1 -timeout=30m -v -run ^TestMailpit . -rapid.checks=5000 -rapid.nofailfile "$@"
 go test -vet=off -count=1 -run ^TestResponses .
-go test -vet=off -count=1 -v -run ^TestMailpit mailproof/fakes/cli mailproof/internal/sendmail
+go test -vet=off -count=1 -v -run ^TestMailpit mailproof/fakes/cli mailproof/fakes/sendmail
 go test -vet=off -count=1 -run ^TestEachSettingOfMailpit mailproof/fakes/cli

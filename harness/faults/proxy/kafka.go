@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"mailproof/harness/wire"
+	"mailproof/harness/proxybase"
 )
 
 // kafkaSession knows what the responses of a connection answer: they come in the order
@@ -17,7 +17,7 @@ type kafkaSession struct {
 }
 
 type request struct {
-	wire.KafkaCall
+	proxybase.KafkaCall
 	loss   *Loss
 	failed *FailedPartition // whose records it was not allowed to store
 }
@@ -45,7 +45,7 @@ func (s *kafkaSession) fromClient() {
 		if err != nil {
 			return
 		}
-		r := request{KafkaCall: wire.KafkaCallOf(whole[4:])}
+		r := request{KafkaCall: proxybase.KafkaCallOf(whole[4:])}
 		if whole, r.failed, err = s.proxy.divert(r, whole); err != nil {
 			return
 		}
@@ -102,7 +102,7 @@ func (r request) isDone(whole []byte) bool {
 	if err != nil {
 		return false
 	}
-	codes := wire.KafkaErrorCodes(response)
+	codes := proxybase.KafkaErrorCodes(response)
 	return len(codes) > 0 && !slices.ContainsFunc(codes, func(code int16) bool { return code != 0 })
 }
 
@@ -111,5 +111,5 @@ func (s *kafkaSession) withOwnAddress(r request, whole []byte) ([]byte, error) {
 	if !r.NamesBrokers() {
 		return whole, nil
 	}
-	return r.Redirected(whole[4:], wire.AddrPort(s.client.LocalAddr()))
+	return r.Redirected(whole[4:], proxybase.AddrPort(s.client.LocalAddr()))
 }

@@ -31,7 +31,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"mailproof/harness/wire"
+	"mailproof/harness/proxybase"
 )
 
 // Protocol passes the messages of one connection until a side closes it: [Postgres],
@@ -75,7 +75,7 @@ func Start(protocol Protocol, servers ...string) (*Proxy, error) {
 			return nil, errors.Join(fmt.Errorf("proxy of %s: %w", server, err), p.Close())
 		}
 		p.listeners[server] = l
-		wire.Accept(l, &p.all, func(client net.Conn) { p.serve(client, server) })
+		proxybase.Accept(l, &p.all, func(client net.Conn) { p.serve(client, server) })
 	}
 	return p, nil
 }
@@ -108,12 +108,12 @@ func (p *Proxy) serve(client net.Conn, addr string) {
 	rejected := p.refusing || p.closed
 	p.mu.Unlock()
 	if rejected {
-		wire.Reset(client)
+		proxybase.Reset(client)
 		return
 	}
-	server, err := wire.Dial(context.Background(), addr)
+	server, err := proxybase.Dial(context.Background(), addr)
 	if err != nil {
-		wire.Reset(client) // as the server itself would
+		proxybase.Reset(client) // as the server itself would
 		return
 	}
 	gone := make(chan struct{})

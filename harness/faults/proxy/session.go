@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"mailproof/harness/wire"
+	"mailproof/harness/proxybase"
 )
 
 // session is one client's connection and the one to the server behind it.
@@ -26,7 +26,7 @@ type session struct {
 func (s *session) cut() {
 	s.once.Do(func() {
 		close(s.gone)
-		wire.Reset(s.client)
+		proxybase.Reset(s.client)
 		_ = s.server.Close() // the server ends the session, and with it what is not committed
 	})
 }
