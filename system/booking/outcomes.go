@@ -1,11 +1,3 @@
-// Package outcomes finds the events about which notifyd has reported nothing, whatever the cause. A [Repeater] has them
-// published again, and a [OutcomeWatch] counts their tickets.
-//
-// Table bookings has no index on a time, so the outbox says what has happened lately. A process reads the events of the
-// last day by id, and remembers those that have no outcome yet. A round therefore costs the new events and the open ones,
-// however large the tables are. Each process reads for itself, and all share the limits of the repeats.
-//
-// It must not write a new event: a repeat keeps its event_id and its time, by which notifyd recognises it.
 package booking
 
 import (
@@ -20,7 +12,7 @@ import (
 )
 
 const (
-	// A ticket counts from minAge after its confirmation until maxAge, when notifyd would let it expire by default.
+	// A ticket counts from minOutcomeAge after its confirmation until maxOutcomeAge, when notifyd would let it expire by default.
 	minOutcomeAge = 15 * time.Minute
 	maxOutcomeAge = 24 * time.Hour
 
@@ -28,7 +20,12 @@ const (
 	retryAfter = 5 * time.Second
 )
 
-// OutcomesConfig of a [OutcomeWatch] or a [Repeater].
+// OutcomesConfig is for the two parts that find the events about which notifyd has reported nothing, whatever the cause.
+// A [Repeater] has them published again, and an [OutcomeWatch] counts their tickets.
+//
+// Table bookings has no index on a time, so the outbox says what has happened lately. A process reads the events of the
+// last day by id, and remembers those that have no outcome yet. A round therefore costs the new events and the open ones,
+// however large the tables are. Each process reads for itself, and all share the limits of the repeats.
 type OutcomesConfig struct {
 	Pool *pgxpool.Pool
 	// Timeout of one statement.

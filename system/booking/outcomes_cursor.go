@@ -40,7 +40,7 @@ type outboxCursor struct {
 	// pageSize and maxOpen are the constants, except in tests.
 	pageSize, maxOpen int
 
-	// after is the id up to which the outbox has been read. It is that of an event older than minAge, so no lower id is
+	// after is the id up to which the outbox has been read. It is that of an event older than minOutcomeAge, so no lower id is
 	// still to be committed.
 	after int64
 }
@@ -49,7 +49,7 @@ func newOutboxCursor(pool *pgxpool.Pool, timeout time.Duration, types []contract
 	return outboxCursor{pool: pool, timeout: timeout, types: types, pageSize: pageSize, maxOpen: maxOpen, after: notBegun}
 }
 
-// readOn visits the pages with events that have become older than minAge, until open returns maxOpen.
+// readOn visits the pages with events that have become older than minOutcomeAge, until open returns maxOpen.
 func (c *outboxCursor) readOn(ctx context.Context, open func() int, visit func(outboxPage) error) error {
 	if c.after == notBegun {
 		start, err := c.findStart(ctx)
@@ -71,7 +71,7 @@ func (c *outboxCursor) readOn(ctx context.Context, open func() int, visit func(o
 	return nil
 }
 
-// findStart returns an id shortly before the events that were published within maxAge. It bisects, because ids rise with time.
+// findStart returns an id shortly before the events that were published within maxOutcomeAge. It bisects, because ids rise with time.
 func (c *outboxCursor) findStart(ctx context.Context) (int64, error) {
 	low := int64(0)
 	high := int64(math.MaxInt64)
@@ -95,9 +95,9 @@ type outboxPage struct {
 	// events are the ids of those that have one of the cursor's types, and bookings are their keys.
 	events   []int64
 	bookings []string
-	// lastOverdue is the highest id of an event older than minAge; 0: there is none.
+	// lastOverdue is the highest id of an event older than minOutcomeAge; 0: there is none.
 	lastOverdue int64
-	// isTooOld says that it has events, and all were published more than maxAge ago.
+	// isTooOld says that it has events, and all were published more than maxOutcomeAge ago.
 	isTooOld bool
 }
 

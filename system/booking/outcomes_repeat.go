@@ -31,10 +31,10 @@ var lacksOutcome = `coalesce((
     concat(o.payload->>'dedupe_key', CASE channel WHEN 'SMS' THEN ':sms' END) AS ticket(key)
   WHERE b.id = o.key), false)`
 
-// isOpen is true of outbox row o while it may need a repeat, with maxAge as $3 and maxRepeats as $4.
+// isOpen is true of outbox row o while it may need a repeat, with maxOutcomeAge as $3 and maxRepeats as $4.
 var isOpen = `coalesce(o.published_at > now() - $3::interval, true) AND o.repeats < $4 AND ` + lacksOutcome
 
-// isDue is true of an open row that was published at least minAge ($2) ago.
+// isDue is true of an open row that was published at least minOutcomeAge ($2) ago.
 const isDue = `coalesce(o.published_at <= now() - $2::interval, false)`
 
 var (
@@ -57,6 +57,7 @@ RETURNING o.event_id::text, o.event_type, coalesce(o.payload->>'dedupe_key', '')
 )
 
 // Repeater has the relay publish confirmations and cancellations again that have no outcome.
+// It must not write a new event: a repeat keeps its event_id and its time, by which notifyd recognises it.
 type Repeater struct {
 	cfg OutcomesConfig
 	// Each kind has its own limit of open events, so that no number of confirmations hides a cancellation.

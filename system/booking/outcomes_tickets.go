@@ -40,7 +40,7 @@ func isUnreported(key string) string {
 // unreportedTickets follows the confirmations.
 type unreportedTickets struct {
 	outboxCursor
-	// open has the confirmed bookings whose ticket lacks an outcome, and whether it is older than minAge.
+	// open has the confirmed bookings whose ticket lacks an outcome, and whether it is older than minOutcomeAge.
 	open map[string]bool
 }
 
@@ -48,7 +48,7 @@ func newUnreportedTickets(pool *pgxpool.Pool, timeout time.Duration) *unreported
 	return &unreportedTickets{outboxCursor: newOutboxCursor(pool, timeout, confirmationTypes), open: map[string]bool{}}
 }
 
-// count returns how many tickets between minAge and maxAge lack the outcome of a channel.
+// count returns how many tickets between minOutcomeAge and maxOutcomeAge lack the outcome of a channel.
 func (t *unreportedTickets) count(ctx context.Context) (int, error) {
 	for bookings := range slices.Chunk(slices.Collect(maps.Keys(t.open)), t.pageSize) {
 		if err := t.lookUp(ctx, bookings); err != nil {
@@ -92,7 +92,7 @@ type ticket struct {
 	isOverdue bool
 }
 
-// readConfirmed returns the present tickets of the bookings that were confirmed within maxAge, by the dedupe key of each channel.
+// readConfirmed returns the present tickets of the bookings that were confirmed within maxOutcomeAge, by the dedupe key of each channel.
 func (t *unreportedTickets) readConfirmed(ctx context.Context, bookings []string) (map[string]ticket, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()

@@ -1,4 +1,3 @@
-// Package cid finds the cid: URLs (RFC 2392) with which the HTML of an email shows its inline images.
 package mail
 
 import (
@@ -28,14 +27,15 @@ var (
 	}
 )
 
-// IsContentID reports whether an image may have this Content-ID.
-func IsContentID(id string) bool { return contentID.MatchString(id) }
+// isContentID reports whether an image may have this Content-ID.
+func isContentID(id string) bool { return contentID.MatchString(id) }
 
-// IsCIDURL reports whether s is "cid:" and a valid id.
-func IsCIDURL(s string) bool { return cidURL.MatchString(s) }
+// isCIDURL reports whether s is "cid:" and a valid id.
+func isCIDURL(s string) bool { return cidURL.MatchString(s) }
 
-// ReferencedIDs returns the ids in the cid: URLs of a document, sorted. A "cid:" in its text is no URL.
-func ReferencedIDs(markup string) (ids []string) {
+// referencedIDs returns the ids in the cid: URLs (RFC 2392) with which the HTML of an email shows its inline images,
+// sorted. A "cid:" in its text is no URL.
+func referencedIDs(markup string) (ids []string) {
 	if !strings.Contains(strings.ToLower(markup), "cid:") {
 		return nil
 	}

@@ -17,6 +17,6 @@ func TestOnlyURLsAreReferences(t *testing.T) {
 		`<img src="cid:100%"><img src="cid:">`:                                                           ",100%",
 		`cid:a &lt;img src="cid:b"&gt; <img alt="cid:c" src="https://x.test/?cid:d" title="url(cid:e)">`: "",
 	} {
-		require.Equal(t, want, strings.Join(ReferencedIDs(markup), ","), markup)
+		require.Equal(t, want, strings.Join(referencedIDs(markup), ","), markup)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // allowCID lets a cid: URL pass html/template, which knows only http, https and mailto.
 func allowCID(value any) any {
-	if s, ok := value.(string); ok && IsCIDURL(s) {
+	if s, ok := value.(string); ok && isCIDURL(s) {
 		return htmltemplate.URL(s)
 	}
 	return value
@@ -29,7 +29,7 @@ func checkImages(files []file, markup string) error {
 		}
 		ids = append(ids, f.ContentID)
 	}
-	for _, id := range ReferencedIDs(markup) {
+	for _, id := range referencedIDs(markup) {
 		if !slices.Contains(ids, id) {
 			return fmt.Errorf("the template shows %.140q, but no attachment has the content_id %.140q", "cid:"+id, id)
 		}
@@ -39,7 +39,7 @@ func checkImages(files []file, markup string) error {
 
 func (f file) checkImage(otherIDs []string) error {
 	switch {
-	case !IsContentID(f.ContentID):
+	case !isContentID(f.ContentID):
 		return errors.New(`content_id must be 1 to 127 letters, digits or characters of ._@- and begin with a letter or digit, without "cid:" or <>`)
 	case slices.ContainsFunc(otherIDs, func(id string) bool { return strings.EqualFold(id, f.ContentID) }): // some clients ignore the case
 		return fmt.Errorf("content_id %q is used twice", f.ContentID)
@@ -55,9 +55,9 @@ func splitImages(files []file, markup string) (images, attached []file) {
 	if !slices.ContainsFunc(files, func(f file) bool { return f.ContentID != "" }) {
 		return nil, files
 	}
-	shown := ReferencedIDs(markup)
+	shown := referencedIDs(markup)
 	for _, f := range files {
-		if IsContentID(f.ContentID) && slices.Contains(shown, f.ContentID) {
+		if isContentID(f.ContentID) && slices.Contains(shown, f.ContentID) {
 			images = append(images, f)
 		} else {
 			f.ContentID = ""

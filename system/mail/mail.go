@@ -16,7 +16,7 @@
 // emersion/go-smtp speaks SMTP. It cannot tell a reply that broke off ("250 2.0.")
 // from a whole one, so type conn gives it whole lines only.
 //
-// Package mail imports nothing of the system but contract, logging, retry and internal helpers.
+// Package mail imports nothing of the system but contract and helpers of platform.
 package mail
 
 import (

@@ -129,11 +129,11 @@ func (s bridged) onDisk(t *testing.T, disk string, change func(*kfake.Cluster), 
 	s.cfg.KafkaBrokers = broker.ListenAddrs()
 	sampler := newSampler(s.service)
 	defer sampler.close()
-	saved, err := sampler.unread.Load(t.Context())
+	saved, err := sampler.lostEvents.Load(t.Context())
 	require.NoError(t, err)
 	topic, err := sampler.events(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, sampler.unread.Sample(t.Context(), saved, topic))
+	require.NoError(t, sampler.lostEvents.Sample(t.Context(), saved, topic))
 }
 
 // thirtyAreRead writes events, and commits them for the group.

@@ -113,7 +113,7 @@ func (s *service) wake(ctx context.Context, ids []uuid.UUID) error {
 	}
 	var msgs []amqp.Message
 	for _, r := range rows {
-		if r.Status.Waiting() && !leftToSchedule(r) {
+		if r.Status.Waiting() && !leftToSendAfter(r) {
 			msgs = append(msgs, wakeup.Message(r))
 		}
 	}
@@ -122,9 +122,9 @@ func (s *service) wake(ctx context.Context, ids []uuid.UUID) error {
 	return s.messages.Publish(ctx, msgs...)
 }
 
-// leftToSchedule reports whether package schedule has yet to publish the row's first message. Any other message would
+// leftToSendAfter reports whether package sendafter has yet to publish the row's first message. Any other message would
 // let a scheduled email pass the events that it waits for.
-func leftToSchedule(r delivery.Row) bool {
+func leftToSendAfter(r delivery.Row) bool {
 	if r.SendAfter == nil {
 		return false
 	}

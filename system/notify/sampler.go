@@ -28,13 +28,13 @@ const (
 // sampler exports gauges from the database and the brokers. If a source does not answer, its gauges
 // are removed and the others are still sampled.
 type sampler struct {
-	metrics *metrics.Set
-	store   *delivery.Store
-	pool    *pgxpool.Pool
-	depth   *sweeper.BrokerDepth // not shared with the sweeper, because its calls block each other
-	lag     observe.Lag
-	unread  *lostevents.Watch
-	types   []contract.MailType
+	metrics    *metrics.Set
+	store      *delivery.Store
+	pool       *pgxpool.Pool
+	depth      *sweeper.BrokerDepth // not shared with the sweeper, because its calls block each other
+	lag        observe.Lag
+	lostEvents *lostevents.Watch
+	types      []contract.MailType
 	// panicked is called after a panic.
 	panicked func(ctx context.Context, task string, err error)
 }
@@ -46,9 +46,9 @@ func newSampler(s *service) *sampler {
 			Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Group: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic,
 			ClientID: "notifyd-" + s.cfg.Instance + "-lag",
 		},
-		unread:   s.unreadWatch(),
-		types:    s.laneTypes(),
-		panicked: s.shared().Failed,
+		lostEvents: s.unreadWatch(),
+		types:      s.laneTypes(),
+		panicked:   s.shared().Failed,
 	}
 }
 
@@ -81,7 +81,7 @@ func (s *sampler) round(ctx context.Context) {
 func (s *sampler) sampleTopic(ctx context.Context) {
 	var saved lostevents.Positions
 	s.sample(ctx, "database", func(ctx context.Context) (err error) {
-		saved, err = s.unread.Load(ctx)
+		saved, err = s.lostEvents.Load(ctx)
 		return err
 	})
 	var topic lostevents.Topic
@@ -90,7 +90,7 @@ func (s *sampler) sampleTopic(ctx context.Context) {
 		return err
 	}, metrics.KafkaLag, metrics.KafkaCommitted)
 	if saved != nil && len(topic.Partitions) > 0 {
-		s.sample(ctx, "database", func(ctx context.Context) error { return s.unread.Sample(ctx, saved, topic) })
+		s.sample(ctx, "database", func(ctx context.Context) error { return s.lostEvents.Sample(ctx, saved, topic) })
 	}
 }
 

@@ -182,7 +182,7 @@ func (w *world) announce() bool {
 	return false
 }
 
-// announce stands in for a round of package schedule, which needs the real store.
+// announce stands in for a round of package sendafter, which needs the real store.
 func (s store) announce(ctx context.Context, messages wakeup.Publisher) error {
 	rows, err := s.pick(ctx, "scheduled", (*record).isUnannounced)
 	if err != nil || len(rows) == 0 {

@@ -1,5 +1,5 @@
 -- +goose Up
--- When any process last repeated events: see package outcomes.
+-- When any process last repeated events: see Repeater of package booking.
 CREATE TABLE booking_repeat_turn (
     one      boolean     PRIMARY KEY DEFAULT true CHECK (one),
     taken_at timestamptz NOT NULL

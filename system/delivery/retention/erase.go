@@ -1,7 +1,3 @@
-// Package erase removes one person's data from the database of notifyd or monolithd.
-//
-// What stays is what stops a further message: the key and the state of each row, and the
-// hash of the address as a suppression. A table that gets personal data must be added here.
 package retention
 
 import (
@@ -33,7 +29,7 @@ type EraseReport struct {
 	DryRun          bool `json:"dry_run,omitempty"`
 }
 
-// EraseOptions of a run.
+// EraseOptions are those of [Erase].
 type EraseOptions struct {
 	// DryRun counts what would be erased, and changes nothing.
 	DryRun bool
@@ -45,7 +41,12 @@ var errRollBack = errors.New("a dry run")
 
 const erasePage = 5000
 
-// Erase may be repeated. It reads outside the transaction that writes, so it locks only the person's rows.
+// Erase removes one person's data from the database of notifyd or monolithd.
+//
+// What stays is what stops a further message: the key and the state of each row, and the
+// hash of the address as a suppression. A table that gets personal data must be added here.
+//
+// It may be repeated. It reads outside the transaction that writes, so it locks only the person's rows.
 func Erase(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o EraseOptions) (EraseReport, error) {
 	// First, so that a campaign that is being accepted does not store the address again.
 	if !o.DryRun {

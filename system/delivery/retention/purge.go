@@ -1,8 +1,3 @@
-// Package retention deletes the content of discarded emails and of decided parked events, a retention
-// after the decision. Keys, states and the audit stay, so nothing is sent or parked again.
-// It also deletes the rows of address_reports and rejection_runs, a retention after the report.
-//
-// It never touches what nobody has decided on. What an earlier release decided waits for [Purger.All].
 package retention
 
 import (
@@ -33,7 +28,11 @@ func SchedulePurge(ctx context.Context, tx pgx.Tx, r delivery.Row) error {
 	return err
 }
 
-// Purger works on the database of one service. Several may run at once.
+// Purger deletes the content of discarded emails and of decided parked events, a retention after the decision.
+// It also deletes the rows of address_reports and rejection_runs, a retention after the report.
+//
+// It never touches what nobody has decided on. What an earlier release decided waits for [Purger.All].
+// It works on the database of one service. Several may run at once.
 type Purger struct {
 	DB        *pgxpool.Pool
 	Retention time.Duration

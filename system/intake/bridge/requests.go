@@ -10,7 +10,7 @@ import (
 )
 
 // Requests carries out the events that ask for a notification, or cancel one. Their rows need no
-// message from the bridge: package schedule publishes it.
+// message from the bridge: package sendafter publishes it.
 type Requests interface {
 	// Apply may be repeated. An error with the method Refused says that the event must be parked.
 	Apply(ctx context.Context, e contract.RequestEvent, staleAfter time.Duration) error

@@ -13,7 +13,7 @@
 //   - Memory is limited by the batches in progress, whatever the length of the call.
 //   - Inserted rows are published even if the caller disconnects.
 //   - Emails that may be sent only later get no message here, but one from package
-//     schedule when they are due.
+//     sendafter when they are due.
 //   - A stopped campaign accepts no email (C-14). If the stop comes between this check
 //     and the insert, the worker's claim respects it. The same holds for a suppressed address.
 //

@@ -8,7 +8,7 @@
 // The copy is also the only record that survives the loss of Kafka's log, which takes the group's offsets with it. The log
 // is lost if the topic has another id, or a partition ends before the copy. The committed offset cannot show that, because
 // an operator may move it back. A loss goes unnoticed if new events refill the partition before the next sample.
-// The ends must come from the present leaders, because one that was replaced also ends before the copy: see package groupoffsets.
+// The ends must come from the present leaders, because one that was replaced also ends before the copy: see kafkaclient.GroupReader.
 //
 // The copy must never decide where the bridge reads.
 package lostevents

@@ -1,6 +1,3 @@
-// Package story says in plain words what happened to a message. The support page and the command trace
-// share it, so that they agree. Its texts hold nothing that others wrote: replies stand apart, for the
-// caller to redact or mask.
 package trace
 
 import (
@@ -30,7 +27,9 @@ const (
 // AskRecipient ends the answer about an UNKNOWN message.
 const AskRecipient = " Ask the recipient to look for it."
 
-// Facts are what is stored about a message.
+// Facts are what is stored about a message. Their methods say in plain words what happened to it, for the support page
+// and the command trace, so that these agree. The texts hold nothing that others wrote: replies stand apart, for the
+// caller to redact or mask.
 type Facts struct {
 	Row                    delivery.Row
 	Attempts               []Attempt
@@ -155,7 +154,7 @@ func waitingAnswer(r delivery.Row, reply string) Answer {
 		a.Text += "."
 	case r.SendAfter != nil && r.SendAfter.After(time.Now()):
 		a.Text = "It is scheduled for " + Clock(*r.SendAfter) + "."
-	case IsPostponed(r) && r.NextAttemptAt != nil:
+	case isPostponed(r) && r.NextAttemptAt != nil:
 		a.Text = "It is postponed, and keeps its attempts. It is due again on " + Clock(*r.NextAttemptAt) + "."
 	case r.Status == delivery.Failed && r.NextAttemptAt != nil:
 		a.Text = "An attempt failed. The next one is due on " + Clock(*r.NextAttemptAt) + "."
@@ -163,8 +162,8 @@ func waitingAnswer(r delivery.Row, reply string) Answer {
 	return a
 }
 
-// IsPostponed reports that a worker put the message back without an attempt. Only its last error records that.
-func IsPostponed(r delivery.Row) bool {
+// isPostponed reports that a worker put the message back without an attempt. Only its last error records that.
+func isPostponed(r delivery.Row) bool {
 	return r.Status == delivery.Failed && r.LastError != nil && strings.HasPrefix(*r.LastError, "postponed: ")
 }
 
@@ -214,8 +213,8 @@ func (m Facts) whyGivenUp() string {
 	return "It was given up, because it has used up its " + plural.Count(m.Row.Attempts, "attempt") + "."
 }
 
-// Copies says whether the recipient may have a sent message twice. It is "" if there is no cause to ask.
-func Copies(r delivery.Row, policy delivery.Policy) string {
+// copiesNote says whether the recipient may have a sent message twice. It is "" if there is no cause to ask.
+func copiesNote(r delivery.Row, policy delivery.Policy) string {
 	unconfirmed := r.Unresolved - 1 // the accepted one is known
 	if r.Status != delivery.Sent || unconfirmed < 1 || r.Attempts <= 1 {
 		return ""

@@ -192,7 +192,7 @@ func (m Facts) lastStep(previous Attempt) (step Step, ok bool) {
 		return Step{At: r.ChangedAt, Text: fmt.Sprintf("Attempt %d is running.", r.Attempts)}, true
 	case r.Status == delivery.Cancelled:
 		return Step{At: r.ChangedAt, Text: "It was cancelled."}, true
-	case IsPostponed(r):
+	case isPostponed(r):
 		step.Text, step.Reply = "It was postponed.", m.LastError()
 	case r.Status == delivery.Failed && !isRecorded:
 		step.Text = "An attempt failed."

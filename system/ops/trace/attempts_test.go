@@ -65,8 +65,8 @@ func TestStepsTellEachAttempt(t *testing.T) {
 func TestASecondCopyDependsOnThePolicy(t *testing.T) {
 	t.Parallel()
 	r := delivery.Row{Status: delivery.Sent, Attempts: 2, Unresolved: 2}
-	require.Contains(t, Copies(r, delivery.AtLeastOnce), "more than once")
-	require.Contains(t, Copies(r, delivery.Idempotent), "only once")
+	require.Contains(t, copiesNote(r, delivery.AtLeastOnce), "more than once")
+	require.Contains(t, copiesNote(r, delivery.Idempotent), "only once")
 	r.Unresolved = 1
-	require.Empty(t, Copies(r, delivery.AtLeastOnce))
+	require.Empty(t, copiesNote(r, delivery.AtLeastOnce))
 }

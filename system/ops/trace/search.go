@@ -1,5 +1,3 @@
-// Package search finds messages by what a person has: an address, a phone number, a booking or a key.
-// The support page and the command trace share it.
 package trace
 
 import (
@@ -18,7 +16,8 @@ import (
 	"mailproof/system/delivery"
 )
 
-// Query is what a person typed. It is always tried as a key and a booking too, which may look like anything.
+// Query finds messages by what a person typed: an address, a phone number, a booking or a key.
+// It is always tried as a key and a booking too, which may look like anything.
 type Query struct {
 	Text    string
 	Address string

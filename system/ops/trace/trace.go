@@ -2,6 +2,8 @@
 // and explains it: for support staff with a customer on the phone (CASE-1: two
 // confirmations, CASE-6: a cancelled booking that got its email).
 //
+// The support page shares its search ([Query]) and its answers ([Facts]).
+//
 // It only reads. It derives causes from the rows alone. Where rows cannot tell, such
 // as which process made an attempt, it says where to look.
 package trace
@@ -262,7 +264,7 @@ func (t Tracer) tell(ctx context.Context, r delivery.Row, m *Mail) (err error) {
 	}
 	m.tone = answer.Tone
 	m.policy = t.Store.PolicyOf(r.Type)
-	m.Copies = Copies(r, m.policy)
+	m.Copies = copiesNote(r, m.policy)
 	if stored := m.storedCopies(); stored > 1 && m.Copies != "" {
 		m.Copies = fmt.Sprintf("They have it more than once: the provider's log has %d copies, because it was sent again after an attempt without a reply.", stored)
 	}

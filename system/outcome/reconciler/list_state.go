@@ -1,7 +1,3 @@
-// Package providerlist keeps what all processes must know about the provider's list of emails, whose requests count
-// against the account's rate: whose turn it is to read, and which emails lie too far back.
-//
-// Both only save requests. No proof about an email depends on them.
 package reconciler
 
 import (
@@ -50,7 +46,10 @@ const (
 	renewalsPerTurn  = 3
 )
 
-// ListState has the shared state in Postgres.
+// ListState keeps what all processes must know about the provider's list of emails, whose requests count against the
+// account's rate: whose turn it is to read, and which emails lie too far back.
+//
+// Both only save requests. No proof about an email depends on them.
 type ListState struct {
 	DB      *pgxpool.Pool
 	Timeout time.Duration // of one statement

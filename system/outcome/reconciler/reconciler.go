@@ -4,7 +4,7 @@
 // If the mail server deduplicates (policy idempotent), the email gets one more attempt
 // under the same key while the server remembers it: that attempt returns the id of the
 // first email, or sends the only one. For every other email it reads the provider's
-// delivery log, or its list of emails or SMS (package webhook is a third source):
+// delivery log, or its list of emails or SMS (package resendhook is a third source):
 //
 //	the log shows an email of the key   found: SENT
 //	absence is proven                   one more attempt, or CANCELLED if that was requested

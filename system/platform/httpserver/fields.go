@@ -1,4 +1,3 @@
-// Package jsonfields finds the fields of a request that encoding/json passes over or refuses.
 package httpserver
 
 import (
@@ -8,7 +7,8 @@ import (
 	"strings"
 )
 
-// IgnoredFields returns the names that the struct T does not have, and those among unused, sorted.
+// IgnoredFields returns the fields of a request that encoding/json passes over, because the struct T does not have them,
+// and those among unused, sorted.
 func IgnoredFields[T any](fields map[string]json.RawMessage, unused ...string) (ignored []string) {
 	var used []string
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {

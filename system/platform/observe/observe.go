@@ -4,7 +4,7 @@
 //
 // It guarantees that what cannot be read is absent, never zero: an alert on the
 // absence is possible, an alert on a wrong zero is not. Of the system it imports
-// only groupoffsets and kafkaclient.
+// only kafkaclient.
 package observe
 
 import (

@@ -1,8 +1,3 @@
-// Package readonly recognizes the old primary after a switchover, on a connection that writes nothing.
-//
-// Only the server's response to a statement decides. The parameters of a connection can be wrong in both directions:
-// PgBouncer greets each client with those of its pool's first server connection
-// (https://github.com/pgbouncer/pgbouncer/issues/859).
 package pgsession
 
 import (
@@ -23,7 +18,7 @@ const (
 	// askTimeout limits the statement.
 	askTimeout = 5 * time.Second
 	// responseKey is the key of the last response among a connection's custom data.
-	responseKey = "readonly.response"
+	responseKey = "pgsession.readOnlyResponse"
 )
 
 type response struct {
@@ -39,8 +34,13 @@ func hintsOf(conn *pgconn.PgConn) hints {
 	return hints{byDefault: conn.ParameterStatus("default_transaction_read_only"), standby: conn.ParameterStatus("in_hot_standby")}
 }
 
-// CheckWritable returns [ErrReadOnly] if the server is read-only, and another error if it does not say. conn must be idle.
+// CheckWritable recognizes the old primary after a switchover, on a connection that writes nothing. It returns
+// [ErrReadOnly] if the server is read-only, and another error if it does not say. conn must be idle.
 // It runs a statement on a new connection, after a change of its parameters, and otherwise at most every 5 s.
+//
+// Only the server's response to a statement decides. The parameters of a connection can be wrong in both directions:
+// PgBouncer greets each client with those of its pool's first server connection
+// (https://github.com/pgbouncer/pgbouncer/issues/859).
 func CheckWritable(ctx context.Context, conn *pgconn.PgConn) error {
 	last, known := conn.CustomData()[responseKey].(response)
 	isCurrent := known && last.hints == hintsOf(conn) && time.Since(last.at) < maxResponseAge

@@ -1,6 +1,3 @@
-// Package pgsettings keeps the defaults of a server, a database or a role from changing what the services' SQL does.
-//
-// A session that has the required settings already, as with the defaults of Postgres in UTC, costs one round trip.
 package pgsession
 
 import (
@@ -74,7 +71,10 @@ func statements(command string, settings []setting) string {
 	return strings.Join(all, " ")
 }
 
-// ApplyRequired gives a session the required settings that it lacks. The session must not be shared with other clients.
+// ApplyRequired gives a session the required settings that it lacks, so that the defaults of a server, a database or a
+// role do not change what the services' SQL does. The session must not be shared with other clients.
+//
+// A session that has them already, as with the defaults of Postgres in UTC, costs one round trip.
 func ApplyRequired(ctx context.Context, conn *pgconn.PgConn) error {
 	lacking, err := missingSettings(ctx, conn)
 	if err != nil || len(lacking) == 0 {

@@ -1,4 +1,3 @@
-// Package words helps to write the texts that commands and pages print.
 package terminal
 
 import (

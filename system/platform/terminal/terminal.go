@@ -3,6 +3,8 @@
 //
 // It guarantees that such text cannot control a terminal, change the direction of
 // the text around it, or add a row to a table. JSON stays valid and keeps its values.
+//
+// [Actor] names the person at the terminal.
 package terminal
 
 import (

@@ -1,10 +1,3 @@
-// Package sms bounds the bill for SMS: by country, and by their number in any 24 hours.
-//
-// An attempt is counted in Postgres before it is made, and taken back only if the provider has
-// certainly refused it. So neither several processes nor a crash exceed a cap.
-//
-// A refused SMS is DEAD and can be replayed, but waits for no operator: it has no dead letter and no alert of
-// its own, and is deleted after the retention.
 package sms
 
 import (
@@ -21,7 +14,14 @@ import (
 	"mailproof/system/delivery"
 )
 
-// Caps of one account. The zero value allows everything.
+// Caps bound the bill of one account: by country, and by the number of SMS in any 24 hours. The zero value allows
+// everything.
+//
+// An attempt is counted in Postgres before it is made, and taken back only if the provider has
+// certainly refused it. So neither several processes nor a crash exceed a cap.
+//
+// A refused SMS is DEAD and can be replayed, but waits for no operator: it has no dead letter and no alert of
+// its own, and is deleted after the retention.
 type Caps struct {
 	DB                  *pgxpool.Pool
 	Countries           []string // calling codes, or longer prefixes
@@ -40,7 +40,8 @@ func Refused(err error) bool {
 	return errors.Is(err, ErrCountry) || errors.Is(err, ErrRecipient) || errors.Is(err, ErrTotal)
 }
 
-// callingCode: only 1 and 7 have a single digit. Another one would allow a continent.
+// allowedPrefix matches a calling code, or a longer prefix. Only the codes 1 and 7 have a single digit. Another one
+// would allow a continent.
 var allowedPrefix = regexp.MustCompile(`^\+([17]|[1-9]\d{1,6})$`)
 
 func prefix(country string) string { return "+" + strings.TrimPrefix(strings.TrimSpace(country), "+") }

@@ -1,10 +1,3 @@
-// Package pause decides whom a run of undelivered SMS holds back: no more than it gives evidence about.
-//
-// Failures of one recipient pause nothing. Those of [PauseThreshold] recipients in a row pause their country. Only a success
-// there, or time, ends that pause. A paused country gets probes, and a message that has failed never takes the turn of
-// one that has not.
-//
-// The types have no clock and no lock, and are stored as JSON. All times are those of the caller's clock.
 package sms
 
 import (
@@ -73,7 +66,14 @@ func (r *Run) Fail(now time.Duration, recipient uint16) {
 	}
 }
 
-// Regions holds the run of each region that has one. The zero value has none.
+// Regions decides whom a run of undelivered SMS holds back: no more than it gives evidence about. It holds the run of
+// each region that has one. The zero value has none.
+//
+// Failures of one recipient pause nothing. Those of [PauseThreshold] recipients in a row pause their country. Only a
+// success there, or time, ends that pause. A paused country gets probes, and a message that has failed never takes the
+// turn of one that has not.
+//
+// It has no clock and no lock, and is stored as JSON. All times are those of the caller's clock.
 type Regions map[string]Run
 
 // Fail adds a failure to the run of its region.

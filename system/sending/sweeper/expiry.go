@@ -1,5 +1,3 @@
-// Package expiry gives the sweepers of notifyd and monolithd their store. It guarantees that they let no email expire
-// without its alert.
 package sweeper
 
 import (
@@ -13,7 +11,7 @@ import (
 	"mailproof/system/delivery/alerts"
 )
 
-// Postgres implements [Store].
+// Postgres is the [Store] of notifyd and monolithd. It lets no email expire without its alert.
 type Postgres struct {
 	*delivery.Store
 	Pool   *pgxpool.Pool

@@ -276,7 +276,7 @@ func (s store) choice(context.Context) (choice string, _ error) {
 	return choice, nil
 }
 
-// longestWaits is the statement of package overdue.
+// longestWaits is the statement of package lanelate.
 func (s store) longestWaits(context.Context) (lanelate.Waits, error) {
 	longest := lanelate.Waits{}
 	s.statement(func() {

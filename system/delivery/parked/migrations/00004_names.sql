@@ -1,4 +1,4 @@
--- Finds the events about an address, a phone number, a booking or a key: see system/internal/search/parked.go.
+-- Finds the events about an address, a phone number, a booking or a key: see system/ops/trace/search_parked.go.
 --
 -- The index is over the event itself. So it has the events of every release, and forgets what erase and purge remove.
 

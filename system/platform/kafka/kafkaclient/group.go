@@ -1,11 +1,3 @@
-// Package groupoffsets reads how far a consumer group has come in a topic.
-//
-// A broker that has lost the controller goes on answering as the leader of its partitions, with the ends that they had
-// before Kafka elected another. kadm asks whichever leader one broker names, and so can report such an old end. This
-// package asks all replicas of the topic, and believes the highest leader epoch. It can be misled only if no replica that
-// knows better answers within two seconds.
-//
-// It must not import any package of the system but retry.
 package kafkaclient
 
 import (
@@ -53,7 +45,12 @@ type Partition struct {
 // Next returns the offset at which the group goes on reading.
 func (p Partition) Next() int64 { return max(p.Start, p.Committed) }
 
-// GroupReader reads the offsets of one group in one topic.
+// GroupReader reads how far a consumer group has come in a topic.
+//
+// A broker that has lost the controller goes on answering as the leader of its partitions, with the ends that they had
+// before Kafka elected another. kadm asks whichever leader one broker names, and so can report such an old end. This
+// reader asks all replicas of the topic, and believes the highest leader epoch. It can be misled only if no replica that
+// knows better answers within two seconds.
 type GroupReader struct {
 	Client       *kgo.Client
 	Group, Topic string

@@ -7,7 +7,9 @@
 //
 // A connection that is already open when its broker falls silent still costs one request its time limit.
 //
-// It must not import any other package of the system.
+// A [GroupReader] reads a consumer group's offsets through such a client.
+//
+// It must not import any package of the system but retry.
 package kafkaclient
 
 import (
