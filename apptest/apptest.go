@@ -1,23 +1,3 @@
-// Package apptest finds out what the customers of an application receive when something breaks
-// while it sends: which emails are lost, which arrive twice without need, and which nobody should get.
-//
-// It runs the application twice without a fault, to learn which emails it sends, and then once
-// with each fault, always on a fresh system. Each run leaves a [Record], and the verdict is a
-// function of the records alone.
-//
-// Guarantees:
-//
-//   - A fault without evidence that it took effect never passes.
-//   - After each fault a new order must succeed, and its email must arrive. If no customer is left for that,
-//     the result says so.
-//   - After a long fault of a service, a retry must work too, if it does in rejected-once.
-//   - A missing email is awaited for all of within, counted from the end of the fault.
-//   - A duplicate is called unavoidable only if the reply to a copy, its sender or the record of that send was lost,
-//     or the sender was paused or kept waiting, and if the mail server removes no duplicates.
-//   - A finding that moving the clock may have caused counts only if a second run has it too, or
-//     if only the first run has a loss: see [facts.Model.DuplicateAfterStep] and [facts.Model.LateByStep].
-//   - What mailproof had to kill, to repeat or to leave out is in the result: as a finding, a note, or as not tested.
-//   - A missing email whose retry waits in a queue is not called lost: see [facts.Run.RetryOf].
 package apptest
 
 import (
