@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 )
@@ -36,7 +37,7 @@ type Application struct {
 	Steps    []ApplicationCrashRow `json:"steps,omitempty"`
 	Services []ApplicationCrashRow `json:"services,omitempty"`
 	// Search is set by "mailproof search". Faults then has only the schedule that failed, or one without a verdict.
-	Search *Search `json:"search,omitempty"`
+	Search *summary.Search `json:"search,omitempty"`
 }
 
 // ApplicationFault is the run of an application with one fault.
@@ -192,8 +193,8 @@ func (a Application) Headline() string {
 // Remarks are the notes, and what a search has done.
 func (a Application) Remarks() []string {
 	remarks := slices.Clone(a.Notes)
-	if a.Search != nil && a.Search.Line() != "" {
-		remarks = append(remarks, sentence(a.Search.Line()))
+	if a.Search != nil && SearchLine(a.Search) != "" {
+		remarks = append(remarks, sentence(SearchLine(a.Search)))
 	}
 	if a.Search != nil && a.Search.Story != "" {
 		remarks = append(remarks, "The schedule is "+a.Search.Story+".")
@@ -242,7 +243,7 @@ func applicationJUnit(a Application) ([]byte, error) {
 		suite.add(junitCase{Name: name, Class: "mailproof.test", Time: junitTime(0)}, verify.SkippedRun, &junitFault{Message: "not tested: the test ended early"})
 	}
 	if a.Search != nil && len(a.Faults) == 0 {
-		suite.add(junitCase{Name: "search", Class: "mailproof.test", Time: junitTime(a.Seconds)}, a.Verdict, &junitFault{Message: visible.Text(a.Search.Line())})
+		suite.add(junitCase{Name: "search", Class: "mailproof.test", Time: junitTime(a.Seconds)}, a.Verdict, &junitFault{Message: visible.Text(SearchLine(a.Search))})
 	}
 	if a.Error != "" {
 		first, _, _ := strings.Cut(a.Error, "\n")

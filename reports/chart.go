@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
-	"mailproof/internal/plainwords"
+	"mailproof/harness/summary"
 )
 
 // The chart's geometry, in the units of its view box. Each fault has a row below the axis.
@@ -67,18 +67,15 @@ type bar struct {
 	Label      string
 }
 
-// drawChart takes the limit of all tickets' p95 in milliseconds, or 0.
-func drawChart(h *evidence.History, all []mailLife, limit float64) chart {
-	if len(all) == 0 || len(h.Phases) == 0 {
+// drawChart draws nothing for a nil timeline.
+func drawChart(line *summary.Timeline) chart {
+	if line == nil {
 		return chart{}
 	}
-	start, end := h.Phases[0].At, h.End
-	if from, to, ok := h.Phase("faults"); ok && limit > 0 { // the wait for the last leases would take half of the width
-		start, end = from, to
-		if _, _, ok := h.Phase("reconcile"); ok { // the tickets for the log reader would pile up at the edges
-			all = slices.DeleteFunc(slices.Clone(all), func(m mailLife) bool { return m.intended < from || m.intended > to })
-		}
-	}
+	start := line.From
+	end := line.To
+	all := line.Mails
+	limit := line.Limit
 	x := func(t int64) float64 {
 		share := float64(t-start) / float64(max(1, end-start))
 		return plotLeft + (plotRight-plotLeft)*min(1, max(0, share))
@@ -92,21 +89,19 @@ func drawChart(h *evidence.History, all []mailLife, limit float64) chart {
 	c.drawMails(all, x, y)
 	if limit > 0 {
 		c.Limit = &tick{milliseconds(limit), round1(y(limit))}
-		c.drawCampaign(h, x)
+		c.drawCampaign(line.Campaign, x)
 	}
-	c.drawBands(h, x)
-	for i, p := range h.Phases {
+	c.drawBands(line.Faults, x)
+	for i, p := range line.Phases {
 		at := x(p.At)
 		// A phase too short for its name (start, heal) goes without.
-		if plotRight-at < labelWidth || i+1 < len(h.Phases) && x(h.Phases[i+1].At)-at < labelWidth {
+		if plotRight-at < labelWidth || i+1 < len(line.Phases) && x(line.Phases[i+1].At)-at < labelWidth {
 			continue
 		}
-		c.Phases = append(c.Phases, tick{plainwords.Phase(p.Name), round1(at)})
+		c.Phases = append(c.Phases, tick{phaseName(p.Name), round1(at)})
 	}
-	for _, p := range h.Processes {
-		if p.Event == "killed" {
-			c.Kills = append(c.Kills, round1(x(p.At)))
-		}
+	for _, at := range line.Kills {
+		c.Kills = append(c.Kills, round1(x(at)))
 	}
 	c.Histogram = histogram(all, lo, hi)
 	for v := lo; v <= hi*1.0001; v *= 10 {
@@ -117,27 +112,27 @@ func drawChart(h *evidence.History, all []mailLife, limit float64) chart {
 	return c
 }
 
-func (c *chart) drawMails(all []mailLife, x func(int64) float64, y func(float64) float64) {
+func (c *chart) drawMails(all []summary.Mail, x func(int64) float64, y func(float64) float64) {
 	var one, more, none strings.Builder
 	for _, m := range all {
-		px := x(m.intended)
+		px := x(m.Intended)
 		switch {
-		case m.copies == 0:
+		case m.Copies == 0:
 			fmt.Fprintf(&none, "M%.1f %.1fl5 5m0-5l-5 5", px-2.5, lossRow-2.5)
 			c.HasMissing = true
-		case m.copies > 1:
-			fmt.Fprintf(&more, "M%.1f %.1fh0", px, y(m.latency()))
+		case m.Copies > 1:
+			fmt.Fprintf(&more, "M%.1f %.1fh0", px, y(m.Latency()))
 			c.HasDuplicated = true
 		default:
-			fmt.Fprintf(&one, "M%.1f %.1fh0", px, y(m.latency()))
+			fmt.Fprintf(&one, "M%.1f %.1fh0", px, y(m.Latency()))
 		}
 	}
 	c.Delivered, c.Duplicated, c.Missing = one.String(), more.String(), none.String()
 }
 
-func (c *chart) drawBands(h *evidence.History, x func(int64) float64) {
+func (c *chart) drawBands(faults []evidence.Fault, x func(int64) float64) {
 	row := c.Axis + axisHeight
-	for _, f := range h.Faults {
+	for _, f := range faults {
 		if f.Outcome == evidence.Skipped || f.Start == 0 {
 			continue
 		}
@@ -156,13 +151,13 @@ func (c *chart) drawBands(h *evidence.History, x func(int64) float64) {
 }
 
 // yRange is the decade-aligned range of the finite latencies and their limit.
-func yRange(all []mailLife, limit float64) (lo, hi float64) {
+func yRange(all []summary.Mail, limit float64) (lo, hi float64) {
 	lo, hi = math.Inf(1), 0
 	if limit > 0 {
 		lo, hi = limit, limit
 	}
 	for _, m := range all {
-		if l := m.latency(); !math.IsInf(l, 1) {
+		if l := m.Latency(); !math.IsInf(l, 1) {
 			lo, hi = min(lo, max(l, 1)), max(hi, l)
 		}
 	}
@@ -201,12 +196,12 @@ func timeTicks(span int64, x func(int64) float64, start int64) []tick {
 }
 
 // histogram has ten bars per decade.
-func histogram(all []mailLife, lo, hi float64) []bar {
+func histogram(all []summary.Mail, lo, hi float64) []bar {
 	const perDecade = 10
 	n := int(math.Round(math.Log10(hi/lo))) * perDecade
 	counts := make([]int, n)
 	for _, m := range all {
-		l := m.latency()
+		l := m.Latency()
 		if math.IsInf(l, 1) {
 			continue
 		}

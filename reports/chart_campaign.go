@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 )
 
 // campaignPoints is how many points the line of a campaign has at most.
@@ -18,50 +19,22 @@ const (
 )
 
 // drawCampaign adds the share of the marketing emails that had been delivered.
-func (c *chart) drawCampaign(h *evidence.History, x func(int64) float64) {
-	waiting := map[string]bool{}
-	for _, op := range h.Ops {
-		if op.Campaign == nil {
-			continue
-		}
-		for _, key := range op.Campaign.Keys {
-			waiting[key] = true
-		}
-	}
-	total := len(waiting)
-	var stored []int64
-	for _, a := range h.Attempts {
-		if a.Stored && waiting[a.Key] {
-			delete(waiting, a.Key)
-			stored = append(stored, a.DotAt)
-		}
-	}
+func (c *chart) drawCampaign(progress summary.CampaignProgress, x func(int64) float64) {
+	stored := progress.Stored
 	if len(stored) == 0 {
 		return
 	}
-	slices.Sort(stored)
 	var line strings.Builder
 	fmt.Fprintf(&line, "M%.1f %.1f", x(stored[0]), campaignBottom)
 	delivered := 0
 	for part := range slices.Chunk(stored, 1+len(stored)/campaignPoints) {
 		delivered += len(part)
-		fmt.Fprintf(&line, "L%.1f %.1f", x(part[len(part)-1]), campaignBottom-(campaignBottom-campaignTop)*float64(delivered)/float64(total))
+		fmt.Fprintf(&line, "L%.1f %.1f", x(part[len(part)-1]), campaignBottom-(campaignBottom-campaignTop)*float64(delivered)/float64(progress.Emails))
 	}
 	c.Campaign = line.String()
-	c.CampaignTitle = tick{fmt.Sprintf("marketing delivered: %s of %s", number(delivered), number(total)), campaignTop - 7}
+	c.CampaignTitle = tick{fmt.Sprintf("marketing delivered: %s of %s", number(delivered), number(progress.Emails)), campaignTop - 7}
 	c.Y = append(c.Y, tick{"100 %", campaignTop}, tick{"0 %", campaignBottom})
 	c.Axis = campaignBottom
-}
-
-// withoutCancelled leaves the tickets that count for a limit on the p95 of all tickets.
-func withoutCancelled(h *evidence.History, all []mailLife) []mailLife {
-	cancelled := map[string]bool{}
-	for _, op := range h.Ops {
-		if op.Name == "cancel" && op.Outcome != evidence.OpFail {
-			cancelled[op.Key] = true
-		}
-	}
-	return slices.DeleteFunc(all, func(m mailLife) bool { return cancelled[m.key] })
 }
 
 // shownByCampaignChart reports a fault that needs no row there: the campaign, a kill, or one that hit a single ticket.

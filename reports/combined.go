@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
@@ -15,8 +16,8 @@ const (
 
 // CombinedTest returns the index of the run's combined test, or -1. A run with several of its variants has none,
 // because no one of them stands for the run.
-func (s Summary) CombinedTest() int {
-	isCombined := func(sc Scenario) bool { return sc.Name == combinedScenario }
+func CombinedTest(s summary.Run) int {
+	isCombined := func(sc summary.Scenario) bool { return sc.Name == combinedScenario }
 	i := slices.IndexFunc(s.Scenarios, isCombined)
 	if i < 0 || slices.ContainsFunc(s.Scenarios[i+1:], isCombined) {
 		return -1
@@ -24,47 +25,47 @@ func (s Summary) CombinedTest() int {
 	return i
 }
 
-// label is the scenario's name in a report's table.
-func (s Scenario) label() string {
+// variantLabel is the scenario's name in a report's table.
+func variantLabel(s summary.Scenario) string {
 	if s.Name == combinedScenario {
 		return combinedLabel
 	}
 	return s.Name
 }
 
-// heading is the label, together with the id that commands take.
-func (s Scenario) heading() string {
-	if s.label() == s.Name {
+// variantHeading is the label, together with the id that commands take.
+func variantHeading(s summary.Scenario) string {
+	if variantLabel(s) == s.Name {
 		return s.Name
 	}
-	return s.label() + ", " + s.Name
+	return variantLabel(s) + ", " + s.Name
 }
 
-// without returns the run without the variant at index i.
-func (s Summary) without(i int) Summary {
+// withoutVariant returns the run without the variant at index i.
+func withoutVariant(s summary.Run, i int) summary.Run {
 	s.Scenarios = slices.Delete(slices.Clone(s.Scenarios), i, i+1)
 	return s
 }
 
 // combinedConclusion says what the combined test did and what its customers got, and then sums up the other variants.
 // Their counts are not added to its own, because many of them allow duplicates or reject emails on purpose.
-func (s Summary) combinedConclusion(i int) []string {
+func combinedConclusion(s summary.Run, i int) []string {
 	s = withOutcomes(s)
 	sc := s.Scenarios[i]
 	sentences := []string{"The combined test " + ended(sc.Verdict) + "."}
 	if sc.Outcomes.Confirmed > 0 {
-		sentences = []string{sc.combinedLoad(), sc.combinedOutcomes()}
+		sentences = []string{combinedLoad(sc), combinedOutcomes(sc)}
 	}
-	if sc.limitsAllTickets() {
-		sentences = append(sentences, sc.combinedLatency())
+	if sc.LimitsAllTickets() {
+		sentences = append(sentences, combinedLatency(sc))
 	}
-	if others := s.without(i); len(others.Scenarios) > 0 || others.Left > 0 {
-		sentences = append(sentences, others.otherVariants())
+	if others := withoutVariant(s, i); len(others.Scenarios) > 0 || others.Left > 0 {
+		sentences = append(sentences, otherVariants(others))
 	}
 	return sentences
 }
 
-func (s Scenario) combinedLoad() string {
+func combinedLoad(s summary.Scenario) string {
 	return fmt.Sprintf("The combined test %s: %s and %s, with %s, %s and %s.", ended(s.Verdict),
 		quantity(s.Marketing.Confirmed, "marketing email", "marketing emails"), quantity(s.Outcomes.Confirmed, "ticket", "tickets"),
 		quantity(s.Kills, "kill", "kills"), quantity(s.Outcomes.LostReplies+s.Marketing.LostReplies, "lost reply", "lost replies"),
@@ -72,9 +73,9 @@ func (s Scenario) combinedLoad() string {
 }
 
 // combinedOutcomes gives each confirmed email one outcome, so its counts add up.
-func (s Scenario) combinedOutcomes() string {
+func combinedOutcomes(s summary.Scenario) string {
 	all := s.Outcomes.Plus(s.Marketing)
-	if s.deliveredExactlyOnce() {
+	if deliveredExactlyOnce(s) {
 		return fmt.Sprintf("Of these %s, %s were not cancelled, and each arrived exactly once; %s were cancelled in time, "+
 			"and %s arrived, claimed before their cancellation was stored.",
 			messages(all.Confirmed, all), number(s.PostfixLog.ExactlyOnce), number(all.Cancelled), number(all.Delivered-s.PostfixLog.ExactlyOnce))
@@ -83,7 +84,7 @@ func (s Scenario) combinedOutcomes() string {
 }
 
 // deliveredExactlyOnce reports a passed variant in which each email arrived once, unless its customer cancelled it.
-func (s Scenario) deliveredExactlyOnce() bool {
+func deliveredExactlyOnce(s summary.Scenario) bool {
 	all := s.Outcomes.Plus(s.Marketing)
 	log := s.PostfixLog
 	if s.Verdict != verify.Pass || log == nil || log.Required == 0 {
@@ -92,7 +93,7 @@ func (s Scenario) deliveredExactlyOnce() bool {
 	return log.ExactlyOnce == log.Required && all.Delivered+all.Cancelled == all.Confirmed && all.Duplicates == 0
 }
 
-func (s Scenario) combinedLatency() string {
+func combinedLatency(s summary.Scenario) string {
 	text := fmt.Sprintf("The p95 of its %s timed tickets was %s", number(s.P95.Tickets), milliseconds(s.P95.P95))
 	switch {
 	case s.P95.Slowest < 0:
@@ -104,17 +105,17 @@ func (s Scenario) combinedLatency() string {
 }
 
 // otherVariants is one sentence about the variants beside the combined test.
-func (s Summary) otherVariants() string {
-	text := strings.TrimSuffix(s.verdicts("other variant"), ".")
-	if slices.ContainsFunc(s.Scenarios, func(sc Scenario) bool { return sc.Verdict != verify.Pass }) {
+func otherVariants(s summary.Run) string {
+	text := strings.TrimSuffix(verdicts(s, "other variant"), ".")
+	if slices.ContainsFunc(s.Scenarios, func(sc summary.Scenario) bool { return sc.Verdict != verify.Pass }) {
 		return text + "."
 	}
-	own, marketing := s.totals()
+	own, marketing := totals(s)
 	all := own.Plus(marketing)
 	var effects []string
 	if all.Duplicates > 0 {
 		cause := "their policy allows the %s"
-		if _, hasReader := s.postfixLog(); !hasReader {
+		if _, hasReader := postfixLogTotal(s); !hasReader {
 			cause = "without the log reader, their policy allows the %s"
 		}
 		effects = append(effects, fmt.Sprintf(cause, quantity(all.Duplicates, "duplicate", "duplicates")))

@@ -5,58 +5,59 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
-// Conclusion says in sentences what the run has shown. They follow its [Summary.Assertions].
-func (s Summary) Conclusion() []string {
+// Conclusion says in sentences what the run has shown. They follow its [Assertions].
+func Conclusion(s summary.Run) []string {
 	if s.NotRun != "" {
 		return []string{"No variant was run: " + s.NotRun}
 	}
 	var sentences []string
-	if i := s.CombinedTest(); i >= 0 {
-		sentences = s.combinedConclusion(i)
+	if i := CombinedTest(s); i >= 0 {
+		sentences = combinedConclusion(s, i)
 	} else {
-		sentences = s.sumOfVariants()
+		sentences = sumOfVariants(s)
 	}
 	if s.Search != nil && s.Search.Left {
-		sentences = append(sentences, "The search is unfinished: "+s.Search.Line()+".")
+		sentences = append(sentences, "The search is unfinished: "+SearchLine(s.Search)+".")
 	} else if s.Search != nil {
-		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+s.Search.Line()+".")
-		sentences = append(sentences, s.Search.OutcomeSentences()...)
-		sentences = append(sentences, s.Search.notTried()...)
+		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+SearchLine(s.Search)+".")
+		sentences = append(sentences, searchOutcomes(s.Search)...)
+		sentences = append(sentences, notTried(s.Search)...)
 	}
-	if note := s.UserTemplatesNote(); note != "" {
+	if note := UserTemplatesNote(s); note != "" {
 		sentences = append(sentences, note)
 	}
 	return sentences
 }
 
 // sumOfVariants is the conclusion of a run without a combined test. Its first sentence has the verdicts.
-func (s Summary) sumOfVariants() (sentences []string) {
+func sumOfVariants(s summary.Run) (sentences []string) {
 	if len(s.Scenarios) > 0 {
-		sentences = append(sentences, s.verdicts("variant"))
+		sentences = append(sentences, verdicts(s, "variant"))
 	}
-	if own, marketing := withOutcomes(s).totals(); own.Confirmed+marketing.Confirmed > 0 {
-		sentences = append(sentences, s.exposure(own, marketing))
-		if text := s.price(own.Plus(marketing)); text != "" {
+	if own, marketing := totals(withOutcomes(s)); own.Confirmed+marketing.Confirmed > 0 {
+		sentences = append(sentences, exposure(s, own, marketing))
+		if text := price(s, own.Plus(marketing)); text != "" {
 			sentences = append(sentences, text)
 		}
 	}
-	if log, ok := s.postfixLog(); ok {
-		sentences = append(sentences, log.sentence())
+	if log, ok := postfixLogTotal(s); ok {
+		sentences = append(sentences, logReaderSentence(log))
 	}
-	if text := s.slowestTicket(); text != "" {
+	if text := slowestTicket(s); text != "" {
 		sentences = append(sentences, text)
 	}
-	if sc := s.slowestFlood(); sc.Flood != nil && s.leadingP95() == nil {
+	if sc := slowestFlood(s); sc.Flood != nil && leadingP95(s) == nil {
 		sentences = append(sentences, floodSentence(sc))
 	}
 	return sentences
 }
 
 // warnings are those of all variants, as sentences.
-func (s Summary) warnings() (sentences []string) {
+func warnings(s summary.Run) (sentences []string) {
 	for _, sc := range s.Scenarios {
 		for _, text := range sc.Warnings {
 			sentences = append(sentences, "Warning: "+text+".")
@@ -77,7 +78,7 @@ func ended(v verify.Verdict) string {
 }
 
 // verdicts counts the variants by their verdict, and calls each of them noun.
-func (s Summary) verdicts(noun string) string {
+func verdicts(s summary.Run, noun string) string {
 	count, again := map[verify.Verdict]int{}, 0
 	for _, sc := range s.Scenarios {
 		if count[sc.Verdict]++; sc.First != nil && sc.Dir != "" {
@@ -99,7 +100,7 @@ func (s Summary) verdicts(noun string) string {
 	return text + "."
 }
 
-func (s Summary) exposure(own, marketing verify.Outcomes) string {
+func exposure(s summary.Run, own, marketing verify.Outcomes) string {
 	kills, counted := 0, true
 	for _, sc := range s.Scenarios {
 		kills += sc.Kills
@@ -117,14 +118,14 @@ func (s Summary) exposure(own, marketing verify.Outcomes) string {
 }
 
 // price names what the assertions allow and a customer or an operator still notices. It is empty if there is nothing.
-func (s Summary) price(o verify.Outcomes) string {
+func price(s summary.Run, o verify.Outcomes) string {
 	var sentences []string
 	add := func(n int, one, many, rest string) {
 		if n > 0 {
 			sentences = append(sentences, quantity(n, one, many)+" "+rest)
 		}
 	}
-	own, marketing := s.unknown()
+	own, marketing := unknownTotals(s)
 	add(o.Alerted, "undelivered message waits", "undelivered messages wait", "for an operator.")
 	add(o.Pending, "was", "were", "still pending.")
 	add(o.Discarded, "was", "were", "discarded by the provider.")
@@ -137,16 +138,16 @@ func (s Summary) price(o verify.Outcomes) string {
 // floodLimits are the checks that limit the p95 of all tickets behind a flood.
 var floodLimits = []string{"ticket-latency", "tickets-under-limit"}
 
-func floodSentence(sc Scenario) string {
+func floodSentence(sc summary.Scenario) string {
 	limit := "This p95 has no limit."
-	if slices.ContainsFunc(sc.Invariants, func(c Checked) bool { return slices.Contains(floodLimits, c.Name) }) {
+	if slices.ContainsFunc(sc.Invariants, func(c verify.Checked) bool { return slices.Contains(floodLimits, c.Name) }) {
 		limit = "The limit is 5 s."
 	}
 	return fmt.Sprintf("Behind %s marketing emails, the delivered tickets' p95 was %s, %s. %s",
-		number(sc.Flood.Waiting), p95(sc.Flood.Tickets), sc.withKills(), limit)
+		number(sc.Flood.Waiting), p95(sc.Flood.Tickets), withKills(sc), limit)
 }
 
-func (s Summary) slowestFlood() (slowest Scenario) {
+func slowestFlood(s summary.Run) (slowest summary.Scenario) {
 	for _, sc := range s.Scenarios {
 		if f := sc.Flood; f != nil && (slowest.Flood == nil || f.Tickets.P95 > slowest.Flood.Tickets.P95) {
 			slowest = sc

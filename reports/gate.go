@@ -9,72 +9,16 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/harness/verify"
+	"mailproof/harness/summary"
 	"mailproof/internal/visible"
 )
-
-// Gate is the decision on the acceptance criteria. It is part of the summary of a run
-// that was made for them.
-type Gate struct {
-	Verdict verify.Verdict `json:"verdict"`
-	// Short says that the retry delays were shortened: criteria about the real
-	// ones were not decided.
-	Short bool `json:"short"`
-	// Only lists the criteria that were asked for; empty means all.
-	Only     []string    `json:"only,omitempty"`
-	Criteria []Criterion `json:"criteria"`
-	// Busy lists the criteria to repeat on a quiet machine. It is empty unless a busy machine
-	// is the only reason why the gate has not passed.
-	Busy []string `json:"busy,omitempty"`
-}
-
-// Criterion is one acceptance criterion and what decided it.
-type Criterion struct {
-	ID      string         `json:"id"`   // AC1
-	Text    string         `json:"text"` // what must hold
-	Verdict verify.Verdict `json:"verdict"`
-	// Figure is what was measured, one line.
-	Figure string `json:"figure"`
-	// Reason says why it is not a pass; empty for one.
-	Reason string `json:"reason,omitempty"`
-	// SecondTries has a sentence for each variant that passed only when it ran again alone, with the first reason.
-	SecondTries []string `json:"second_tries,omitempty"`
-	// Variants that decide it, and the files below the run's folder that hold the
-	// evidence. The file of the variant that gave the reason comes first.
-	Variants []string         `json:"variants,omitempty"`
-	Evidence []string         `json:"evidence,omitempty"`
-	Findings []verify.Finding `json:"findings,omitempty"`
-	Seconds  float64          `json:"seconds"` // of its variants
-	Command  string           `json:"command"` // runs this one again
-}
-
-// Red lists the criteria that are neither passed nor skipped.
-func (g Gate) Red() []Criterion {
-	var red []Criterion
-	for _, c := range g.Criteria {
-		if c.Verdict != verify.Pass && c.Verdict != verify.SkippedRun {
-			red = append(red, c)
-		}
-	}
-	return red
-}
-
-func (g Gate) Passed() int {
-	n := 0
-	for _, c := range g.Criteria {
-		if c.Verdict == verify.Pass {
-			n++
-		}
-	}
-	return n
-}
 
 // ShortNote is said by every output of a run with shortened delays.
 const ShortNote = "Shortened retry delays: AC4 and AC8 need 10 s, 1 min and 5 min, so this run does not decide them."
 
 // AppendJobSummary adds the criteria to the page of a GitHub job, which
 // $GITHUB_STEP_SUMMARY names; it does nothing where there is none.
-func AppendJobSummary(s Summary) error {
+func AppendJobSummary(s summary.Run) error {
 	path := os.Getenv("GITHUB_STEP_SUMMARY")
 	if path == "" || s.Gate == nil {
 		return nil
@@ -94,7 +38,7 @@ func AppendJobSummary(s Summary) error {
 
 // GateLines writes one line per criterion: verdict, figure, and where the
 // evidence is, below dir.
-func GateLines(w io.Writer, dir string, g Gate, colours bool) {
+func GateLines(w io.Writer, dir string, g summary.Gate, colours bool) {
 	if g.Short {
 		fmt.Fprintln(w, ShortNote)
 	}
@@ -108,15 +52,15 @@ func GateLines(w io.Writer, dir string, g Gate, colours bool) {
 		if more := len(c.Evidence) - 1; more > 0 {
 			evidence += fmt.Sprintf(" (+%d)", more)
 		}
-		fmt.Fprintf(w, "%s %s  %s  %s\n", c.ID, verdict, c.Said(), evidence)
+		fmt.Fprintf(w, "%s %s  %s  %s\n", c.ID, verdict, Said(c), evidence)
 	}
 }
 
 // GateLine is a criterion's line without its evidence.
-func GateLine(c Criterion) string { return fmt.Sprintf("%s %s  %s", c.ID, c.Verdict, c.Said()) }
+func GateLine(c summary.Criterion) string { return fmt.Sprintf("%s %s  %s", c.ID, c.Verdict, Said(c)) }
 
 // Said is reason, second tries and figure in one line.
-func (c Criterion) Said() string {
+func Said(c summary.Criterion) string {
 	var words []string
 	for _, s := range slices.Concat([]string{c.Reason}, c.SecondTries, []string{c.Figure}) {
 		if s != "" {
@@ -126,9 +70,9 @@ func (c Criterion) Said() string {
 	return strings.Join(words, "; ")
 }
 
-func markdownGate(b *strings.Builder, s Summary) {
+func markdownGate(b *strings.Builder, s summary.Run) {
 	g := s.Gate
-	fmt.Fprintf(b, "## Acceptance gate: %s\n\n%d of %d criteria passed. %s\n\n", g.Verdict, g.Passed(), len(g.Criteria), s.origin())
+	fmt.Fprintf(b, "## Acceptance gate: %s\n\n%d of %d criteria passed. %s\n\n", g.Verdict, g.Passed(), len(g.Criteria), origin(s))
 	if g.Short {
 		fmt.Fprintf(b, "> **Note.** %s\n\n", ShortNote)
 	}
@@ -141,7 +85,7 @@ func markdownGate(b *strings.Builder, s Summary) {
 	}
 	b.WriteString("| | criterion | verdict | figure | evidence |\n|---|---|---|---|---|\n")
 	for _, c := range g.Criteria {
-		fmt.Fprintf(b, "| %s | %s | **%s** | %s | %s |\n", c.ID, Markdown(c.Text), c.Verdict, Markdown(c.Said()), Markdown(strings.Join(c.Evidence, " ")))
+		fmt.Fprintf(b, "| %s | %s | **%s** | %s | %s |\n", c.ID, Markdown(c.Text), c.Verdict, Markdown(Said(c)), Markdown(strings.Join(c.Evidence, " ")))
 	}
 	for _, c := range g.Red() {
 		fmt.Fprintf(b, "\n### %s %s\n\n%s\n\n", c.ID, c.Verdict, Markdown(oneLine(c.Reason)))

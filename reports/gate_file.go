@@ -5,12 +5,13 @@ import (
 	"path/filepath"
 
 	"mailproof/harness/infra"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
 // gateFile is gate.json: the gate of summary.json, without the run's variants.
 type gateFile struct {
-	Gate
+	summary.Gate
 	Seed     uint64          `json:"seed"`
 	Seconds  float64         `json:"seconds"`
 	Versions infra.Versions  `json:"versions"`
@@ -21,14 +22,14 @@ type gateFile struct {
 
 // gateCriterion writes its lists also when they are empty.
 type gateCriterion struct {
-	Criterion
+	summary.Criterion
 	Variants []string         `json:"variants"`
 	Evidence []string         `json:"evidence"`
 	Findings []verify.Finding `json:"findings"`
 }
 
 // writeGateFile writes gate.json, if the run was a gate.
-func writeGateFile(dir string, s Summary) error {
+func writeGateFile(dir string, s summary.Run) error {
 	if s.Gate == nil {
 		return nil
 	}

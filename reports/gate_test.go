@@ -8,13 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
-func aGate() Gate {
-	return Gate{
+func aGate() summary.Gate {
+	return summary.Gate{
 		Verdict: verify.Fail,
-		Criteria: []Criterion{
+		Criteria: []summary.Criterion{
 			{
 				ID: "AC1", Text: "one email", Verdict: verify.Pass, Figure: "550 of 550 emails once", Variants: []string{"duplicate-events/at-least-once"},
 				Evidence: []string{"duplicate-events-at-least-once/history.jsonl"}, Seconds: 20,
@@ -36,11 +37,11 @@ func TestTheGateIsWrittenForMachinesAndForPeople(t *testing.T) {
 	t.Setenv("GITHUB_STEP_SUMMARY", page)
 	g := aGate()
 	g.Short, g.Only = true, []string{"AC1", "AC3", "AC4", "AC7"}
-	s := Summary{Verdict: verify.Fail, Seed: 7, Gate: &g}
+	s := summary.Run{Verdict: verify.Fail, Seed: 7, Gate: &g}
 	dir := write(t, s)
 	require.NoError(t, AppendJobSummary(s))
 
-	back, err := Read(dir)
+	back, err := summary.Read(dir)
 	require.NoError(t, err)
 	require.Equal(t, g.Criteria[1], back.Gate.Criteria[1])
 

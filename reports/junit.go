@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 )
@@ -83,7 +84,7 @@ func (all *junitSuites) marshal() ([]byte, error) {
 func junitTime(seconds float64) string { return fmt.Sprintf("%.3f", seconds) }
 
 // junitReport has a suite per scenario and a case per policy, and one for the criteria.
-func junitReport(s Summary) ([]byte, error) {
+func junitReport(s summary.Run) ([]byte, error) {
 	var suites []junitSuite
 	var seconds []float64
 	index := map[string]int{}
@@ -95,7 +96,7 @@ func junitReport(s Summary) ([]byte, error) {
 			suites, seconds = append(suites, junitSuite{Name: sc.Name}), append(seconds, 0)
 		}
 		suites[i].add(junitCase{
-			Name: sc.Name + "/" + sc.Policy, Class: "mailproof." + sc.Name, Time: junitTime(sc.Seconds), Out: visible.Text(sc.FirstRun()),
+			Name: sc.Name + "/" + sc.Policy, Class: "mailproof." + sc.Name, Time: junitTime(sc.Seconds), Out: visible.Text(FirstRun(sc)),
 		}, sc.Verdict, junitDetail(sc))
 		seconds[i] += sc.Seconds
 	}
@@ -113,7 +114,7 @@ func junitReport(s Summary) ([]byte, error) {
 	return all.marshal()
 }
 
-func junitDetail(sc Scenario) *junitFault {
+func junitDetail(sc summary.Scenario) *junitFault {
 	d := &junitFault{Message: string(sc.Verdict)}
 	var b strings.Builder
 	for i, f := range firstFindings(sc.Findings) {
@@ -131,7 +132,7 @@ func junitDetail(sc Scenario) *junitFault {
 	return d
 }
 
-func gateSuite(g Gate) junitSuite {
+func gateSuite(g summary.Gate) junitSuite {
 	suite := junitSuite{Name: "acceptance"}
 	seconds := 0.0
 	for _, c := range g.Criteria {
@@ -145,7 +146,7 @@ func gateSuite(g Gate) junitSuite {
 }
 
 // criterionOut is what a passed criterion shows too.
-func criterionOut(c Criterion) string {
+func criterionOut(c summary.Criterion) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", c.ID, c.Verdict)
 	for _, text := range c.SecondTries {
@@ -158,7 +159,7 @@ func criterionOut(c Criterion) string {
 	return visible.Text(b.String())
 }
 
-func criterionDetail(c Criterion) *junitFault {
+func criterionDetail(c summary.Criterion) *junitFault {
 	var b strings.Builder
 	for _, f := range firstFindings(c.Findings) {
 		fmt.Fprintf(&b, "%s %s %s: %s\n", f.Verdict, f.Invariant, f.Key, f.Text)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
@@ -17,14 +18,14 @@ type opening struct {
 }
 
 // openings returns a crash first, and then the worst.
-func openings(s Summary) (all []opening) {
+func openings(s summary.Run) (all []opening) {
 	for _, sc := range s.Scenarios {
 		for _, c := range sc.FailedChecks() {
 			all = append(all, opening{Finding: c.First, More: c.Findings - 1, Where: c.Where[0], Anchor: anchor(sc), Command: sc.Command, Dir: sc.Dir})
 		}
 	}
 	if s.Search != nil && s.Search.Verdict != verify.Pass {
-		text, story := s.Search.Line(), []string(nil)
+		text, story := SearchLine(s.Search), []string(nil)
 		if s.Search.Story != "" {
 			story = strings.Split(strings.TrimSpace(s.Search.Story), "\n")
 			text, story = story[0], story[1:]
@@ -34,13 +35,13 @@ func openings(s Summary) (all []opening) {
 			all = append(all, opening{Finding: plainFinding(c.First), More: c.Findings - 1, Where: "search", Anchor: "search", Dir: s.Search.EvidenceDir()})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b opening) int { return causesFirst(a.Finding, b.Finding) })
+	slices.SortStableFunc(all, func(a, b opening) int { return summary.CausesFirst(a.Finding, b.Finding) })
 	return all[:min(len(all), maxFindings)]
 }
 
-func anchor(s Scenario) string { return s.Name + "-" + s.Policy }
+func anchor(s summary.Scenario) string { return s.Name + "-" + s.Policy }
 
-func markdownOpenings(b *strings.Builder, s Summary) {
+func markdownOpenings(b *strings.Builder, s summary.Run) {
 	all := openings(s)
 	for _, o := range all {
 		fmt.Fprintf(b, "- **%s** %s: %s", o.Verdict, Markdown(strings.TrimSpace(o.Where+" "+o.Invariant+" "+o.Key)), Markdown(oneLine(o.Text)))
@@ -55,7 +56,7 @@ func markdownOpenings(b *strings.Builder, s Summary) {
 }
 
 // FirstRun says in one line why a variant ran again alone; "" if it did not.
-func (s Scenario) FirstRun() string {
+func FirstRun(s summary.Scenario) string {
 	if s.First == nil {
 		return ""
 	}

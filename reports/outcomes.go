@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/internal/kills"
 	"mailproof/internal/plural"
 )
 
@@ -22,8 +22,8 @@ type column struct {
 func (c column) Count(o verify.Outcomes) string { return number(c.of(o)) }
 
 // columns add up to the confirmed emails of each row.
-func columns(s Summary) []column {
-	own, marketing := s.totals()
+func columns(s summary.Run) []column {
+	own, marketing := totals(s)
 	return columnsOf(own.Plus(marketing))
 }
 
@@ -63,28 +63,28 @@ type row struct {
 	killed  bool
 }
 
-// row shows the p95 of the assertions if that covers all timed tickets, so that these tickets have only one p95.
-func (s Scenario) row() row {
-	r := row{s.Outcomes, s.Counts.Unknown, s.killed()}
-	if s.limitsAllTickets() && r.Latency.N > 0 { // a row that sums up several variants has no latency
-		r.Latency = Latency{N: s.P95.Tickets, P95: s.P95.P95}
+// rowOf shows the p95 of the assertions if that covers all timed tickets, so that these tickets have only one p95.
+func rowOf(s summary.Scenario) row {
+	r := row{s.Outcomes, s.Counts.Unknown, s.Killed()}
+	if s.LimitsAllTickets() && r.Latency.N > 0 { // a row that sums up several variants has no latency
+		r.Latency = verify.Latency{N: s.P95.Tickets, P95: s.P95.P95}
 	}
 	return r
 }
 
-func (s Scenario) marketingRow() row {
-	r := row{Outcomes: s.Marketing, killed: s.killed()}
+func marketingRow(s summary.Scenario) row {
+	r := row{Outcomes: s.Marketing, killed: s.Killed()}
 	if s.Counts.Campaign != nil {
 		r.unknown = s.Counts.Campaign.Unknown
 	}
 	return r
 }
 
-// unknown adds up the UNKNOWN messages of all variants.
-func (s Summary) unknown() (own, marketing int) {
+// unknownTotals adds up the UNKNOWN messages of all variants.
+func unknownTotals(s summary.Run) (own, marketing int) {
 	for _, sc := range s.Scenarios {
-		own += sc.row().unknown
-		marketing += sc.marketingRow().unknown
+		own += rowOf(sc).unknown
+		marketing += marketingRow(sc).unknown
 	}
 	return own, marketing
 }
@@ -95,8 +95,8 @@ type layout struct {
 	unknown  bool // some row has UNKNOWN messages
 }
 
-func layoutOf(s Summary) layout {
-	own, marketing := s.unknown()
+func layoutOf(s summary.Run) layout {
+	own, marketing := unknownTotals(s)
 	return layout{columns(s), own+marketing > 0}
 }
 
@@ -139,28 +139,26 @@ func (l layout) figures(r row) []string {
 
 const killMark = "†"
 
-func (s Scenario) killed() bool { return s.Kills > 0 || s.anyKill }
-
-func (s Scenario) withKills() string { return kills.Phrase(s.killed()) }
+func withKills(s summary.Scenario) string { return summary.WithKills(s.Killed()) }
 
 // p95Meaning is short, so that the legend fits the last screen.
-func p95Meaning(s Summary) string {
+func p95Meaning(s summary.Run) string {
 	limit := " It has no limit: 5 s applies only to emails that no fault delays."
-	if s.leadingP95() != nil {
+	if leadingP95(s) != nil {
 		limit = " The p95 that has a limit stands above."
 	}
 	meaning := "p95: of the delivered; "
-	if slices.ContainsFunc(s.Scenarios, Scenario.limitsAllTickets) {
+	if slices.ContainsFunc(s.Scenarios, summary.Scenario.LimitsAllTickets) {
 		meaning = "p95: of the delivered, or of the timed tickets as above; "
 		limit = ""
 	}
-	if slices.ContainsFunc(s.Scenarios, Scenario.killed) {
+	if slices.ContainsFunc(s.Scenarios, summary.Scenario.Killed) {
 		return meaning + killMark + " with kills." + limit
 	}
 	return meaning + "no kills." + limit
 }
 
-func legend(s Summary) string {
+func legend(s summary.Run) string {
 	var b strings.Builder
 	l := layoutOf(s)
 	for _, c := range l.outcomes {
@@ -174,16 +172,16 @@ func legend(s Summary) string {
 	return b.String() + p95Meaning(s)
 }
 
-func (s Summary) totals() (own, marketing verify.Outcomes) {
+func totals(s summary.Run) (own, marketing verify.Outcomes) {
 	for _, sc := range s.Scenarios {
 		own, marketing = own.Plus(sc.Outcomes), marketing.Plus(sc.Marketing)
 	}
 	return own, marketing
 }
 
-// total counts all messages of the run: those of the variants, their marketing, and those of the search.
-func (s Summary) total() verify.Outcomes {
-	own, marketing := withOutcomes(s).totals()
+// grandTotal counts all messages of the run: those of the variants, their marketing, and those of the search.
+func grandTotal(s summary.Run) verify.Outcomes {
+	own, marketing := totals(withOutcomes(s))
 	if s.Search != nil {
 		own = own.Plus(s.Search.Outcomes)
 	}
@@ -205,7 +203,7 @@ func duplicates(o verify.Outcomes) string {
 	}
 }
 
-func p95(l Latency) string {
+func p95(l verify.Latency) string {
 	switch {
 	case l.N == 0:
 		return "–"
@@ -228,9 +226,9 @@ func quantity(n int, one, many string) string {
 	return number(n) + " " + plural.Word(n, one, many)
 }
 
-// Line says what became of the variant's confirmed emails, marketing aside.
-func (s Scenario) Line() string {
-	sum := withOutcomes(Summary{Scenarios: []Scenario{s}})
+// VariantLine says what became of the variant's confirmed emails, marketing aside.
+func VariantLine(s summary.Scenario) string {
+	sum := withOutcomes(summary.Run{Scenarios: []summary.Scenario{s}})
 	o := sum.Scenarios[0].Outcomes
 	var parts []string
 	for _, c := range columns(sum) {

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
@@ -21,11 +22,11 @@ func TestEachPrintedRowAddsUp(t *testing.T) {
 		n := func() int { return rapid.OneOf(rapid.Just(0), rapid.IntRange(0, 60_000)).Draw(t, "emails") }
 		o := verify.Outcomes{Delivered: 1 + n(), Cancelled: n(), Alerted: n(), Lost: n(), Pending: n(), Discarded: n(), Duplicates: n()}
 		o.Confirmed = o.Delivered + o.Cancelled + o.Alerted + o.Lost + o.Pending + o.Discarded
-		sc := Scenario{Name: "some-row", Verdict: verify.Pass, Outcomes: o, Latency: Latency{N: 9, P95: -1, Max: -1}}
+		sc := summary.Scenario{Name: "some-row", Verdict: verify.Pass, Outcomes: o, Latency: verify.Latency{N: 9, P95: -1, Max: -1}}
 		if rapid.Bool().Draw(t, "only the counts of an earlier release") {
-			sc.Outcomes, sc.Counts = verify.Outcomes{}, Counts{Confirmed: o.Confirmed, Delivered: n(), Unknown: n(), Lost: o.Lost}
+			sc.Outcomes, sc.Counts = verify.Outcomes{}, verify.Counts{Confirmed: o.Confirmed, Delivered: n(), Unknown: n(), Lost: o.Lost}
 		}
-		s, width := Summary{Scenarios: []Scenario{sc}}, rapid.IntRange(80, 120).Draw(t, "width")
+		s, width := summary.Run{Scenarios: []summary.Scenario{sc}}, rapid.IntRange(80, 120).Draw(t, "width")
 		var table strings.Builder
 		Table(&table, s, false, width)
 		require.LessOrEqual(t, text.LongestLineLen(table.String()), width)
@@ -49,22 +50,22 @@ func TestEachPrintedRowAddsUp(t *testing.T) {
 func TestConclusionAddsAllVariantsAndNamesTheSlowestFlood(t *testing.T) {
 	t.Parallel()
 	o := verify.Outcomes{Confirmed: 1010, SMS: 10, Delivered: 1007, Lost: 3, Duplicates: 5, Forbidden: 2, LostReplies: 40}
-	s := Summary{Scenarios: []Scenario{
-		{Verdict: verify.Fail, Outcomes: o, Kills: 26, Flood: &Flood{Waiting: 51_000, Tickets: Latency{N: 9, P95: 45}}},
-		{Verdict: verify.Fail, Outcomes: o, Kills: 4, Flood: &Flood{Waiting: 52_000, Tickets: Latency{N: 9, P95: 999.7}}},
+	s := summary.Run{Scenarios: []summary.Scenario{
+		{Verdict: verify.Fail, Outcomes: o, Kills: 26, Flood: &summary.Flood{Waiting: 51_000, Tickets: verify.Latency{N: 9, P95: 45}}},
+		{Verdict: verify.Fail, Outcomes: o, Kills: 4, Flood: &summary.Flood{Waiting: 52_000, Tickets: verify.Latency{N: 9, P95: 999.7}}},
 	}}
 	require.Regexp(t, `2 failed.* 2,014 emails and SMS.* 30 kills and 80 lost replies\. 6 duplicates .* at-least-once.* 52,000 .* 1000 ms`,
-		strings.Join(s.Conclusion(), " "))
-	require.Equal(t, "4", s.Assertions()[0].Value, "forbidden duplicates")
-	require.Equal(t, "6", s.Assertions()[1].Value, "lost")
+		strings.Join(Conclusion(s), " "))
+	require.Equal(t, "4", Assertions(s)[0].Value, "forbidden duplicates")
+	require.Equal(t, "6", Assertions(s)[1].Value, "lost")
 }
 
 func TestUndecidedDuplicatesAreNeitherAllowedNorForbidden(t *testing.T) {
 	t.Parallel()
 	o := verify.Outcomes{Confirmed: 10, Delivered: 10, Duplicates: 5, Undecided: 2}
-	s := Summary{Scenarios: []Scenario{{Verdict: verify.Invalid, Outcomes: o}}}
-	require.Contains(t, strings.Join(s.Conclusion(), " "), "2 duplicates arrived that the machine was too busy to judge")
-	require.Contains(t, strings.Join(s.Conclusion(), " "), "3 duplicates arrived under at-least-once")
+	s := summary.Run{Scenarios: []summary.Scenario{{Verdict: verify.Invalid, Outcomes: o}}}
+	require.Contains(t, strings.Join(Conclusion(s), " "), "2 duplicates arrived that the machine was too busy to judge")
+	require.Contains(t, strings.Join(Conclusion(s), " "), "3 duplicates arrived under at-least-once")
 	require.Equal(t, "2 of 5 undecided", duplicates(o))
 }
 
@@ -78,12 +79,12 @@ func TestEachLatencySaysWhetherProcessesWereKilled(t *testing.T) {
 		case "none":
 			h.Processes, h.Faults, said, wrong, row = nil, nil, "with no process killed", "being killed|†", "45 ms.*no kills"
 		}
-		latency := Latency{N: 4, P95: 45}
-		s := Summary{Scenarios: []Scenario{{
-			Outcomes: verify.Outcomes{Confirmed: 4, Delivered: 4, Latency: latency}, Flood: &Flood{Tickets: latency},
-			Measured: []Measurement{{Name: "p95", Value: 7, Unit: "ms"}},
+		latency := verify.Latency{N: 4, P95: 45}
+		s := summary.Run{Scenarios: []summary.Scenario{{
+			Outcomes: verify.Outcomes{Confirmed: 4, Delivered: 4, Latency: latency}, Flood: &summary.Flood{Tickets: latency},
+			Measured: []summary.Measurement{{Name: "p95", Value: 7, Unit: "ms"}},
 		}}}
-		FromHistory(h, &s.Scenarios[0])
+		summary.FromHistory(h, &s.Scenarios[0])
 		var table strings.Builder
 		Table(&table, s, false, 200)
 		dir := write(t, s)
@@ -101,11 +102,11 @@ func TestEachLatencySaysWhetherProcessesWereKilled(t *testing.T) {
 func TestTicketsWithALimitHaveOneP95InEveryReport(t *testing.T) {
 	t.Parallel()
 	for p95, shown := range map[float64]string{430: "430 ms", 6200: "6.2 s", -1: "∞"} {
-		ofDelivered := Latency{N: 821, P95: 245}
-		s := Summary{Scenarios: []Scenario{{
-			Name: "whole-flood", Verdict: verify.Pass, P95: &TicketP95{Tickets: 414, P95: p95, Limit: 5000},
+		ofDelivered := verify.Latency{N: 821, P95: 245}
+		s := summary.Run{Scenarios: []summary.Scenario{{
+			Name: "whole-flood", Verdict: verify.Pass, P95: &summary.TicketP95{Tickets: 414, P95: p95, Limit: 5000},
 			Outcomes: verify.Outcomes{Confirmed: 821, Delivered: 821, Latency: ofDelivered},
-			Flood:    &Flood{Waiting: 50_000, Tickets: ofDelivered},
+			Flood:    &summary.Flood{Waiting: 50_000, Tickets: ofDelivered},
 		}}}
 		var table strings.Builder
 		Table(&table, s, false, 200)
@@ -121,7 +122,7 @@ func TestTicketsWithALimitHaveOneP95InEveryReport(t *testing.T) {
 func TestPageOpensWithItsConclusionAndAChart(t *testing.T) {
 	t.Parallel()
 	s := red()
-	FromHistory(sample(), &s.Scenarios[1])
+	summary.FromHistory(sample(), &s.Scenarios[1])
 	s.Scenarios[1].Kills = 9
 	header, rest, _ := strings.Cut(read(t, write(t, s), "index.html"), "</header>")
 	require.Regexp(t, `(?s)1 forbidden duplicate arrived.*<svg.*#kill-mid-send-at-most-once`, header, "the variant that failed")
@@ -136,7 +137,7 @@ func TestPageOpensWithItsConclusionAndAChart(t *testing.T) {
 func TestOnlyTheJSONKeepsFormerWords(t *testing.T) {
 	t.Parallel()
 	s := red()
-	s.Scenarios[0].Measured = []Measurement{{Name: "arrivals not made"}}
+	s.Scenarios[0].Measured = []summary.Measurement{{Name: "arrivals not made"}}
 	dir := write(t, s)
 	require.Regexp(t, "(?s)installed.*arrivals not made", read(t, dir, "summary.json"))
 	for _, name := range []string{"summary.md", "index.html"} {
@@ -149,12 +150,12 @@ func TestReportsNameTheirFolderCommitAndSkippedChecks(t *testing.T) {
 	t.Parallel()
 	s := red()
 	s.Program = "mailproof 0123abcd"
-	s.Scenarios[0].Invariants = append(s.Scenarios[0].Invariants, Checked{Name: "quorum-queues", Skipped: "no queues"})
+	s.Scenarios[0].Invariants = append(s.Scenarios[0].Invariants, verify.Checked{Name: "quorum-queues", Skipped: "no queues"})
 	dir := write(t, s)
 	require.Contains(t, read(t, dir, "index.html"), "mailproof check "+dir+"<")
 	require.Contains(t, read(t, dir, "index.html"), "1 evaluated, 1 skipped")
 	require.Contains(t, read(t, dir, "summary.md"), s.Program)
 
-	interrupted := write(t, Summary{Verdict: verify.Undecided, NotRun: "interrupted"})
+	interrupted := write(t, summary.Run{Verdict: verify.Undecided, NotRun: "interrupted"})
 	require.NotContains(t, read(t, interrupted, "summary.md"), "no infrastructure")
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 )
@@ -22,24 +23,24 @@ var templates embed.FS
 
 // page is what the template sees.
 type page struct {
-	Summary
+	summary.Run
 	Headline    string
 	Sentences   []string
 	Openings    []opening
 	Definitions []definition
-	Lead        *Scenario // whose chart opens the page; nil if none has one
+	Lead        *summary.Scenario // whose chart opens the page; nil if none has one
 }
 
 // lead chooses the variant whose p95 of all tickets the assertions show. Without one, it chooses the variant with
 // the worst verdict, and of those the one with the most kills and duplicates.
-func lead(s Summary) (best *Scenario) {
-	if sc := s.leadingP95(); sc != nil && sc.chart.Limit != nil {
+func lead(s summary.Run) (best *summary.Scenario) {
+	if sc := leadingP95(s); sc != nil && sc.Timeline != nil && sc.Timeline.Limit > 0 {
 		return sc
 	}
-	events := func(sc *Scenario) []int { return []int{min(sc.Kills, 1), sc.Kills + sc.Outcomes.Duplicates} }
+	events := func(sc *summary.Scenario) []int { return []int{min(sc.Kills, 1), sc.Kills + sc.Outcomes.Duplicates} }
 	for i := range s.Scenarios {
 		switch sc := &s.Scenarios[i]; {
-		case !sc.chart.Drawn:
+		case sc.Timeline == nil:
 		case best == nil, verify.Worse(best.Verdict, sc.Verdict) != best.Verdict:
 			best = sc
 		case sc.Verdict == best.Verdict && slices.Compare(events(sc), events(best)) > 0:
@@ -70,7 +71,7 @@ func (l layout) figureCells(r row) []figureCell {
 type definition struct{ Name, Statement string }
 
 // definitions returns those of all variants, each once.
-func definitions(s Summary) (all []definition) {
+func definitions(s summary.Run) (all []definition) {
 	for _, sc := range s.Scenarios {
 		for _, c := range sc.Invariants {
 			if d := (definition{c.Name, c.Statement}); !slices.Contains(all, d) {
@@ -93,51 +94,60 @@ func serviceLogs(run, folder string) (logs []string) {
 	return logs
 }
 
-func htmlReport(dir string, s Summary) ([]byte, error) {
+func htmlReport(dir string, s summary.Run) ([]byte, error) {
 	shown := readable(s)
 	table := layoutOf(shown)
 	defined := definitions(shown)
 	t, err := template.New("page.html.tmpl").Funcs(template.FuncMap{
-		"capital":    capital,
-		"witness":    witness,
-		"measured":   measured,
-		"ms":         func(v float64) string { return milliseconds(v) },
-		"secs":       func(v float64) string { return time.Duration(v * float64(time.Second)).Round(time.Second).String() },
-		"first":      firstFindings,
-		"more":       Scenario.findingsNotShown,
-		"listed":     func() int { return verify.MaxFindings },
-		"logs":       func(folder string) []string { return serviceLogs(dir, folder) },
-		"base":       path.Base,
-		"definition": func(c Checked) int { return slices.Index(defined, definition{c.Name, c.Statement}) },
-		"quantity":   quantity,
-		"heading":    Scenario.heading,
-		"logReader":  (*PostfixLog).sentence,
-		"columns":    func() []column { return table.outcomes },
-		"headings":   func() []string { return table.headings(false) },
-		"figures":    func(sc Scenario) []figureCell { return table.figureCells(sc.row()) },
-		"marketing":  func(sc Scenario) []figureCell { return table.figureCells(sc.marketingRow()) },
-		"span":       func() int { return len(table.headings(false)) + 3 }, // with the name, the verdict and the time
-		"folder":     func() string { return folderWord(dir) },
-		"withKills":  Scenario.withKills,
-		"flood":      floodSentence,
-		"allTimed":   Scenario.limitsAllTickets,
-		"outcome":    faultOutcome,
-		"name":       measurementName,
-		"percent":    func(x float64) string { return fmt.Sprintf("%.2f%%", 100*x/chartWidth) },
-		"legend":     func() string { return legend(shown) },
-		"number":     number,
-		"p95":        p95,
-		"evaluated":  evaluatedChecks,
-		"anchor":     anchor,
-		"label":      Scenario.label,
-		"add":        func(a, b float64) float64 { return a + b },
+		"capital":        capital,
+		"witness":        witness,
+		"measured":       measured,
+		"ms":             func(v float64) string { return milliseconds(v) },
+		"secs":           func(v float64) string { return time.Duration(v * float64(time.Second)).Round(time.Second).String() },
+		"first":          firstFindings,
+		"more":           findingsNotShown,
+		"listed":         func() int { return verify.MaxFindings },
+		"logs":           func(folder string) []string { return serviceLogs(dir, folder) },
+		"base":           path.Base,
+		"definition":     func(c verify.Checked) int { return slices.Index(defined, definition{c.Name, c.Statement}) },
+		"quantity":       quantity,
+		"heading":        variantHeading,
+		"logReader":      logReaderSentence,
+		"columns":        func() []column { return table.outcomes },
+		"headings":       func() []string { return table.headings(false) },
+		"figures":        func(sc summary.Scenario) []figureCell { return table.figureCells(rowOf(sc)) },
+		"marketing":      func(sc summary.Scenario) []figureCell { return table.figureCells(marketingRow(sc)) },
+		"span":           func() int { return len(table.headings(false)) + 3 }, // with the name, the verdict and the time
+		"folder":         func() string { return folderWord(dir) },
+		"withKills":      withKills,
+		"flood":          floodSentence,
+		"allTimed":       summary.Scenario.LimitsAllTickets,
+		"chart":          drawChart,
+		"assertions":     Assertions,
+		"said":           Said,
+		"searchLine":     SearchLine,
+		"searchOutcomes": searchOutcomes,
+		"codeLine":       CodeLine,
+		"packages":       orderedPackages,
+		"share":          shareThatRan,
+		"branches":       branchLines,
+		"outcome":        faultOutcome,
+		"name":           measurementName,
+		"percent":        func(x float64) string { return fmt.Sprintf("%.2f%%", 100*x/chartWidth) },
+		"legend":         func() string { return legend(shown) },
+		"number":         number,
+		"p95":            p95,
+		"evaluated":      evaluatedChecks,
+		"anchor":         anchor,
+		"label":          variantLabel,
+		"add":            func(a, b float64) float64 { return a + b },
 	}).ParseFS(templates, "page.html.tmpl", "style.html.tmpl")
 	if err != nil {
 		return nil, err
 	}
-	p := page{Summary: shown, Headline: headline(shown), Lead: lead(shown), Openings: openings(shown), Definitions: defined}
+	p := page{Run: shown, Headline: headline(shown), Lead: lead(shown), Openings: openings(shown), Definitions: defined}
 	if s.NotRun == "" { // else the headline says it
-		p.Sentences = append(s.Conclusion(), s.warnings()...)
+		p.Sentences = append(Conclusion(s), warnings(s)...)
 	}
 	var b bytes.Buffer
 	if err := t.Execute(&b, p); err != nil {
@@ -147,7 +157,7 @@ func htmlReport(dir string, s Summary) ([]byte, error) {
 }
 
 // searchPage has the search's table of faults and states, which is too long for the report.
-func searchPage(s Summary) ([]byte, error) {
+func searchPage(s summary.Run) ([]byte, error) {
 	t, err := template.ParseFS(templates, "search.html.tmpl", "style.html.tmpl")
 	if err != nil {
 		return nil, err
@@ -170,7 +180,7 @@ func folderWord(dir string) string {
 	return "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
 }
 
-func evaluatedChecks(all []Checked) string {
+func evaluatedChecks(all []verify.Checked) string {
 	skipped := 0
 	for _, c := range all {
 		if c.Skipped != "" {
@@ -185,7 +195,7 @@ func evaluatedChecks(all []Checked) string {
 }
 
 // headline says in a sentence what the verdict means.
-func headline(s Summary) string {
+func headline(s summary.Run) string {
 	if s.NotRun != "" {
 		return "No variant was run: " + s.NotRun
 	}
@@ -207,7 +217,7 @@ func headline(s Summary) string {
 	if failed := s.FailedChecks(); len(failed) > 0 && failed[0].IsCrash() {
 		return "The system crashed: " + oneLine(failed[0].First.Text) + "."
 	}
-	switch all := s.total(); {
+	switch all := grandTotal(s); {
 	case all.Lost > 0:
 		return "A guarantee was broken: " + quantity(all.Lost, "message was", "messages were") + " lost."
 	case all.Forbidden > 0:

@@ -7,10 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
-func pageText(t *testing.T, s Summary) string {
+func pageText(t *testing.T, s summary.Run) string {
 	t.Helper()
 	page := read(t, write(t, s), "index.html")
 	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page, " ")), " ")
@@ -23,7 +24,7 @@ func TestACardAccountsForAllItsEmails(t *testing.T) {
 	sc := &s.Scenarios[0]
 	sc.Marketing = verify.Outcomes{Confirmed: 2000, Delivered: 220, Cancelled: 1780}
 	sc.PostfixLog.SentAgain = 99
-	sc.Faults = []FaultResult{{Name: "kill", Count: 1}}
+	sc.Faults = []summary.FaultResult{{Name: "kill", Count: 1}}
 	_, card, found := strings.Cut(pageText(t, s), "combined test, whole-flood")
 	require.True(t, found, "the card has the name that the table has")
 	require.Contains(t, card, "945 confirmed 870 delivered 75 cancelled 0 alerted 0 lost")
@@ -36,7 +37,7 @@ func TestAPassingReportDefinesEachCheckOnce(t *testing.T) {
 	t.Parallel()
 	s := chaosRun()
 	for i, statement := range []string{"The exact wording.", "The exact wording.", "Only the recipient."} {
-		s.Scenarios[i].Invariants = []Checked{{Name: "content", Statement: statement}}
+		s.Scenarios[i].Invariants = []verify.Checked{{Name: "content", Statement: statement}}
 	}
 	page := read(t, write(t, s), "index.html")
 	require.Equal(t, 1, strings.Count(page, "The exact wording."))
@@ -46,13 +47,13 @@ func TestAPassingReportDefinesEachCheckOnce(t *testing.T) {
 func TestTheSearchGivesItsOutcomesAndItsMatrixHasItsOwnPage(t *testing.T) {
 	t.Parallel()
 	s := chaosRun()
-	s.Search = &Search{
+	s.Search = &summary.Search{
 		Verdict: verify.Pass, Schedules: 2, Emails: 100, Dir: "../search/7", Coverage: "kill <matrix>",
 		Outcomes: verify.Outcomes{Confirmed: 100, Delivered: 90, Cancelled: 7, Alerted: 3, SMS: 5, Duplicates: 4},
 	}
 	dir := write(t, s)
 	page := read(t, dir, "index.html")
-	for _, output := range []string{page, read(t, dir, "summary.md"), strings.Join(s.Conclusion(), " ")} {
+	for _, output := range []string{page, read(t, dir, "summary.md"), strings.Join(Conclusion(s), " ")} {
 		require.Regexp(t, "100 emails and SMS .* ended as 90 delivered, 7 cancelled, 3 alerted, 0 lost; duplicates: 4 allowed", output)
 		require.NotContains(t, output, "matrix")
 	}
@@ -61,7 +62,7 @@ func TestTheSearchGivesItsOutcomesAndItsMatrixHasItsOwnPage(t *testing.T) {
 	require.Contains(t, read(t, dir, "search.html"), "kill &lt;matrix&gt;")
 
 	s.Search.Outcomes.Lost = 2
-	require.Equal(t, Assertion{"lost: missing without an alert", "2", "0", false}, s.Assertions()[1])
+	require.Equal(t, Assertion{"lost: missing without an alert", "2", "0", false}, Assertions(s)[1])
 }
 
 func TestACountThatIncludesSMSSaysSo(t *testing.T) {
@@ -73,9 +74,9 @@ func TestACountThatIncludesSMSSaysSo(t *testing.T) {
 
 func TestTheSearchPageNamesTheTargetOfEachRun(t *testing.T) {
 	t.Parallel()
-	page, err := searchPage(Summary{Search: &Search{Runs: []SearchRun{
-		{Schedule: "0001", Target: OnPipeline, Variant: "at-most-once", LogReader: true},
-		{Schedule: "0002", Target: OnMonolith, Variant: "idempotent"},
+	page, err := searchPage(summary.Run{Search: &summary.Search{Runs: []summary.SearchRun{
+		{Schedule: "0001", Target: summary.OnPipeline, Variant: "at-most-once", LogReader: true},
+		{Schedule: "0002", Target: summary.OnMonolith, Variant: "idempotent"},
 	}}})
 	require.NoError(t, err)
 	require.Contains(t, string(page), "<td>0001</td><td>the pipeline</td><td>at-most-once</td><td>yes</td>")

@@ -1,6 +1,4 @@
-// Package plainwords replaces the ids of saved evidence by words that a user knows. The ids themselves
-// cannot change, because saved runs, summary.json and junit.xml hold them. No verdict depends on these words.
-package plainwords
+package reports
 
 import (
 	"cmp"
@@ -10,16 +8,19 @@ import (
 	"strings"
 )
 
-// Check is the name under which reports show a check.
-func Check(id string) string {
+// This file replaces the ids of saved evidence by words that a user knows. The ids themselves
+// cannot change, because saved runs, summary.json and junit.xml hold them. No verdict depends on these words.
+
+// CheckName is the name under which reports show a check.
+func CheckName(id string) string {
 	if id == "quiesced" {
 		return "all-finished"
 	}
 	return id
 }
 
-// Phase is the label of a phase of a run in a chart.
-func Phase(id string) string {
+// phaseName is the label of a phase of a run in a chart.
+func phaseName(id string) string {
 	return cmp.Or(map[string]string{"baseline": "no faults", "heal": "repair", "quiesce": "draining"}[id], id)
 }
 
@@ -49,9 +50,9 @@ var (
 	isStatusCode = regexp.MustCompile(`^\d+$`).MatchString
 )
 
-// Effect rewrites the evidence that a fault took effect. For example, "closes-after-250 30 (replied:drop)"
+// plainEffect rewrites the evidence that a fault took effect. For example, "closes-after-250 30 (replied:drop)"
 // becomes "30 × connection closed after the reply".
-func Effect(text string) string {
+func plainEffect(text string) string {
 	text = countOfRule.ReplaceAllString(text, "$1 × $2")
 	text = countOfKind.ReplaceAllString(text, "$2 × $1")
 	return actionAlone.ReplaceAllStringFunc(text, func(id string) string {
@@ -63,12 +64,12 @@ func Effect(text string) string {
 	})
 }
 
-// Event rewrites the fault in a line of an email's timeline. The text before it may quote an application's key.
-func Event(line string) string {
+// plainEvent rewrites the fault in a line of an email's timeline. The text before it may quote an application's key.
+func plainEvent(line string) string {
 	const marker = " fault "
 	before, fault, found := strings.Cut(line, marker)
 	if !found {
 		return line
 	}
-	return before + marker + Effect(fault)
+	return before + marker + plainEffect(fault)
 }

@@ -1,4 +1,4 @@
-package plainwords
+package reports
 
 import (
 	"testing"
@@ -14,12 +14,12 @@ func TestEffectHasNoRuleIDs(t *testing.T) {
 		"affected: 3 (rcpt:greylist)":                                         "affected: 3 (greylist at RCPT)",
 		"ticket:b1 3 times; connect: refused; email:a":                        "ticket:b1 3 times; connect: refused; email:a",
 	} {
-		require.Equal(t, shown, Effect(saved))
+		require.Equal(t, shown, plainEffect(saved))
 	}
 }
 
 func TestEventKeepsAKeyThatLooksLikeAnID(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "read request:7, fault error 451 at RCPT", Event("read request:7, fault rcpt:451"))
-	require.Equal(t, "read request:7", Event("read request:7"))
+	require.Equal(t, "read request:7, fault error 451 at RCPT", plainEvent("read request:7, fault rcpt:451"))
+	require.Equal(t, "read request:7", plainEvent("read request:7"))
 }

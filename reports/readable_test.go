@@ -9,17 +9,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
 func TestEveryOutputShowsWhatAtMostOnceLeavesUnknown(t *testing.T) {
 	t.Parallel()
 	delivered := verify.Outcomes{Confirmed: 330, Delivered: 330}
-	s := Summary{Scenarios: []Scenario{
+	s := summary.Run{Scenarios: []summary.Scenario{
 		{Name: "lost-reply", Policy: "idempotent", Verdict: verify.Pass, Outcomes: delivered},
 		{
 			Name: "lost-reply", Policy: "at-most-once", Verdict: verify.Pass, Outcomes: delivered, Marketing: delivered,
-			Counts: Counts{Unknown: 78, Campaign: &Counts{Unknown: 5}},
+			Counts: verify.Counts{Unknown: 78, Campaign: &verify.Counts{Unknown: 5}},
 		},
 	}}
 	var table strings.Builder
@@ -31,8 +32,8 @@ func TestEveryOutputShowsWhatAtMostOnceLeavesUnknown(t *testing.T) {
 		require.Regexp(t, `idempotent (\S+ )?330 330 0 0 0 0 0 .*at-most-once (\S+ )?330 330 0 0 0 0 78 .* 330 330 0 0 0 0 5 `, text)
 		require.Contains(t, text, "has no limit")
 	}
-	require.Contains(t, strings.Join(s.Conclusion(), " "), "83 are UNKNOWN")
-	require.Contains(t, s.Scenarios[1].Line(), "UNKNOWN: 78")
+	require.Contains(t, strings.Join(Conclusion(s), " "), "83 are UNKNOWN")
+	require.Contains(t, VariantLine(s.Scenarios[1]), "UNKNOWN: 78")
 }
 
 func TestPageOpensOnlyTheVariantsThatDidNotPassAndPutsThemFirst(t *testing.T) {
@@ -45,16 +46,16 @@ func TestPageOpensOnlyTheVariantsThatDidNotPassAndPutsThemFirst(t *testing.T) {
 		cards = append(cards, m[1]+m[2])
 	}
 	require.Equal(t, []string{"fail open", "invalid open", "pass"}, cards)
-	saved, err := Read(dir)
+	saved, err := summary.Read(dir)
 	require.NoError(t, err)
 	require.Equal(t, verify.Invalid, saved.Scenarios[0].Verdict, "summary.json keeps the order of the run")
 }
 
 func TestFloodSentenceSaysWhetherItsP95HasALimit(t *testing.T) {
 	t.Parallel()
-	sc := Scenario{Flood: &Flood{Waiting: 50_000, Tickets: Latency{N: 9, P95: 8490}}}
+	sc := summary.Scenario{Flood: &summary.Flood{Waiting: 50_000, Tickets: verify.Latency{N: 9, P95: 8490}}}
 	require.Contains(t, floodSentence(sc), "no limit")
-	sc.Invariants = []Checked{{Name: "ticket-latency"}}
+	sc.Invariants = []verify.Checked{{Name: "ticket-latency"}}
 	require.Contains(t, floodSentence(sc), "The limit is 5 s")
 }
 
@@ -63,9 +64,9 @@ func TestOnlyTheJSONKeepsTheIDsOfPhasesChecksAndRules(t *testing.T) {
 	s, h := red(), sample()
 	h.Phases[1] = evidence.Phase{Name: "quiesce", At: h.Phases[1].At}
 	sc := &s.Scenarios[0]
-	FromHistory(h, sc)
-	sc.Faults = []FaultResult{{Name: "lose-250", Witness: "loses-first-250 30 (stored:drop)"}, {Name: "idle"}}
-	sc.Invariants = []Checked{{Name: "quiesced"}}
+	summary.FromHistory(h, sc)
+	sc.Faults = []summary.FaultResult{{Name: "lose-250", Witness: "loses-first-250 30 (stored:drop)"}, {Name: "idle"}}
+	sc.Invariants = []verify.Checked{{Name: "quiesced"}}
 	sc.Findings = []verify.Finding{{Verdict: verify.Fail, Invariant: "quiesced", Timeline: []string{"attempt 1, fault stored:drop"}}}
 	dir := write(t, s)
 	require.Regexp(t, "(?s)quiesced.*stored:drop.*stored:drop.*quiesced", read(t, dir, "summary.json"))

@@ -15,12 +15,13 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
 // red is a run with everything in it that a report can show.
-func red() Summary {
-	broken := Scenario{
+func red() summary.Run {
+	broken := summary.Scenario{
 		Name: "kill-mid-send", Title: "the mail service is killed while it sends", Verdict: verify.Fail, Seconds: 61.5, Seed: 7,
 		Policy: "at-most-once", Guarantee: "Plain mail server, at-most-once: at most one copy.",
 		Findings: []verify.Finding{{
@@ -28,27 +29,27 @@ func red() Summary {
 			Text:     "2 copies were kept\x00, 1 is allowed <script>alert(1)</script>",
 			Timeline: []string{"+0.0 ms client  confirm", "+9.9 ms server  stored <first>"},
 		}},
-		Faults: []FaultResult{
+		Faults: []summary.FaultResult{
 			{Name: "kill-while-held", Outcome: evidence.Installed, Witness: "24 sessions held", Count: 24},
 			{Name: "kill-at-random", Outcome: evidence.Indeterminate, Reason: "inject: no such process"},
 		},
-		Counts:     Counts{Confirmed: 550, Delivered: 540, Duplicates: 1, Unknown: 10},
-		Latency:    Latency{N: 550, P50: 41.2, P95: -1, P99: -1, Max: -1},
-		Measured:   []Measurement{{Name: "notifyd CPU", Value: 12.345, Unit: "%", Note: "of one core"}},
+		Counts:     verify.Counts{Confirmed: 550, Delivered: 540, Duplicates: 1, Unknown: 10},
+		Latency:    verify.Latency{N: 550, P50: 41.2, P95: -1, P99: -1, Max: -1},
+		Measured:   []summary.Measurement{{Name: "notifyd CPU", Value: 12.345, Unit: "%", Note: "of one core"}},
 		Command:    "mailproof chaos --scenario kill-mid-send/at-most-once --seed 7",
-		Invariants: []Checked{{Name: "duplicates-explained", Statement: "one copy", Looked: 550, Findings: 1}},
+		Invariants: []verify.Checked{{Name: "duplicates-explained", Statement: "one copy", Looked: 550, Findings: 1}},
 		Queues:     []evidence.QueueState{{Name: "q.notify.ticket", Type: "quorum", Members: 3}},
 		Dir:        "kill-mid-send-at-most-once",
 	}
 	shown := broken.Faults
-	FromHistory(sample(), &broken)
+	summary.FromHistory(sample(), &broken)
 	broken.Faults = shown
-	green := Scenario{Name: "duplicate-events", Title: "duplicates", Policy: "at-least-once", Verdict: verify.Pass, Seconds: 20, Seed: 7, Counts: Counts{Confirmed: 520, Delivered: 520}, Latency: Latency{N: 520, P50: 20, P95: 44.4, P99: 80, Max: 1234}}
-	vague := Scenario{Name: "kill-mid-send", Title: "killed", Policy: "at-least-once", Verdict: verify.Invalid, Seconds: 1, Seed: 7, Command: "again"}
-	return Summary{
+	green := summary.Scenario{Name: "duplicate-events", Title: "duplicates", Policy: "at-least-once", Verdict: verify.Pass, Seconds: 20, Seed: 7, Counts: verify.Counts{Confirmed: 520, Delivered: 520}, Latency: verify.Latency{N: 520, P50: 20, P95: 44.4, P99: 80, Max: 1234}}
+	vague := summary.Scenario{Name: "kill-mid-send", Title: "killed", Policy: "at-least-once", Verdict: verify.Invalid, Seconds: 1, Seed: 7, Command: "again"}
+	return summary.Run{
 		Verdict: verify.Fail, Seed: 7, Seconds: 100, RunID: "r1", Command: "mailproof chaos --seed 7",
 		Versions:  infra.Versions{Postgres: "15.14", RabbitMQ: "3.10.8", Kafka: "4.3.1"},
-		Scenarios: []Scenario{broken, green, vague},
+		Scenarios: []summary.Scenario{broken, green, vague},
 	}
 }
 
@@ -80,7 +81,7 @@ func sample() *evidence.History {
 	return evidence.FromRecords(records)
 }
 
-func write(t *testing.T, s Summary) string {
+func write(t *testing.T, s summary.Run) string {
 	t.Helper()
 	dir := t.TempDir()
 	require.NoError(t, Write(dir, s))
@@ -173,7 +174,7 @@ func TestForeignTextStaysText(t *testing.T) {
 	finding := verify.Finding{Invariant: "nothing-lost", Verdict: verify.Fail, Key: hostile, Text: hostile, Timeline: []string{hostile}}
 	s.Scenarios[0].Findings = []verify.Finding{finding}
 	s.Scenarios[0].Faults[0].Witness, s.NotRun = hostile, hostile
-	s.Gate = &Gate{Verdict: verify.Fail, Criteria: []Criterion{{ID: "AC1", Verdict: verify.Fail, Reason: hostile, Findings: []verify.Finding{finding}}}}
+	s.Gate = &summary.Gate{Verdict: verify.Fail, Criteria: []summary.Criterion{{ID: "AC1", Verdict: verify.Fail, Reason: hostile, Findings: []verify.Finding{finding}}}}
 	dir := write(t, s)
 	for _, name := range []string{"summary.md", "index.html", "junit.xml"} {
 		require.NotRegexp(t, "[\x1b\u009b\u202e]", read(t, dir, name), name)
@@ -201,9 +202,9 @@ func TestTableHasARowPerVariant(t *testing.T) {
 // than the terminal, or than a log's page where there is none, and nothing is cut.
 func TestTableFits(t *testing.T) {
 	t.Parallel()
-	s := Summary{Scenarios: []Scenario{{
+	s := summary.Run{Scenarios: []summary.Scenario{{
 		Name: "crash-session", Policy: "idempotent", Verdict: verify.HarnessError, Seconds: 1234,
-		Counts: Counts{Confirmed: 50549, Due: 50549, Delivered: 50550, Unknown: 1234, Dead: 5678},
+		Counts: verify.Counts{Confirmed: 50549, Due: 50549, Delivered: 50550, Unknown: 1234, Dead: 5678},
 	}}}
 	for width, bound := range map[int]int{80: 80, 120: 120, 0: plainWidth} {
 		for _, colours := range []bool{false, true} {
@@ -216,12 +217,15 @@ func TestTableFits(t *testing.T) {
 }
 
 func TestChartDrawsEachMailOnce(t *testing.T) {
-	c := drawChart(sample(), mails(sample()), 0)
+	var sc summary.Scenario
+	summary.FromHistory(sample(), &sc)
+	c := drawChart(sc.Timeline)
 	require.Equal(t, 1, strings.Count(c.Delivered, "M"))
 	require.Equal(t, 1, strings.Count(c.Duplicated, "M"))
 	require.Equal(t, 2, strings.Count(c.Missing, "l5 5"))
 	require.Len(t, c.Bands, 1)
 	require.Len(t, c.Kills, 1)
 	require.Positive(t, c.Bands[0].W)
-	require.False(t, drawChart(&evidence.History{}, nil, 0).Drawn)
+	require.False(t, drawChart(nil).Drawn)
+	require.True(t, drawChart(&summary.Timeline{Limit: 5000}).Drawn, "no ticket is left")
 }

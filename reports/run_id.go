@@ -1,21 +1,20 @@
-// Package runid writes and reads the id of a run, which is the name of its folder.
-package runid
+package reports
 
 import (
 	"fmt"
 	"time"
 )
 
-const layout = "20060102-150405"
+const runIDLayout = "20060102-150405"
 
-// New names a run by its start in UTC and its seed.
-func New(began time.Time, seed uint64) string {
-	return fmt.Sprintf("%s-%d", began.UTC().Format(layout), seed)
+// NewRunID names a run, and its folder, by its start in UTC and its seed.
+func NewRunID(began time.Time, seed uint64) string {
+	return fmt.Sprintf("%s-%d", began.UTC().Format(runIDLayout), seed)
 }
 
-// Date is the day on which the run began, such as 2026-12-30, or "an unknown date" for another kind of id.
-func Date(id string) string {
-	began, err := time.Parse(layout, id[:min(len(id), len(layout))])
+// RunDate is the day on which the run began, such as 2026-12-30, or "an unknown date" for another kind of id.
+func RunDate(id string) string {
+	began, err := time.Parse(runIDLayout, id[:min(len(id), len(runIDLayout))])
 	if err != nil {
 		return "an unknown date"
 	}

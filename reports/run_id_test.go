@@ -1,4 +1,4 @@
-package runid
+package reports
 
 import (
 	"testing"
@@ -9,10 +9,10 @@ import (
 
 func TestDateIsTheDayOfTheStartInUTC(t *testing.T) {
 	t.Parallel()
-	id := New(time.Date(2027, 1, 1, 3, 4, 5, 0, time.FixedZone("east", 7*60*60)), 42)
+	id := NewRunID(time.Date(2027, 1, 1, 3, 4, 5, 0, time.FixedZone("east", 7*60*60)), 42)
 	require.Equal(t, "20261231-200405-42", id)
-	require.Equal(t, "2026-12-31", Date(id))
+	require.Equal(t, "2026-12-31", RunDate(id))
 	for _, other := range []string{"", "latest", "a-folder-of-another-name"} {
-		require.Equal(t, "an unknown date", Date(other))
+		require.Equal(t, "an unknown date", RunDate(other))
 	}
 }

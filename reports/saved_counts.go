@@ -3,12 +3,13 @@ package reports
 import (
 	"slices"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
 // withOutcomes completes the variants that have only counts: an earlier release saved them, and
 // their evidence was not evaluated again.
-func withOutcomes(s Summary) Summary {
+func withOutcomes(s summary.Run) summary.Run {
 	s.Scenarios = slices.Clone(s.Scenarios)
 	for i := range s.Scenarios {
 		sc := &s.Scenarios[i]
@@ -27,7 +28,7 @@ func withOutcomes(s Summary) Summary {
 }
 
 // fromCounts gives each confirmed email to the first of the overlapping counts that has room for it.
-func fromCounts(c Counts, duplicatesAllowed bool) verify.Outcomes {
+func fromCounts(c verify.Counts, duplicatesAllowed bool) verify.Outcomes {
 	o := verify.Outcomes{Confirmed: max(c.Confirmed, c.Lost), Duplicates: c.Duplicates}
 	left := o.Confirmed
 	take := func(n int) int {

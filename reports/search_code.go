@@ -6,61 +6,39 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"mailproof/harness/summary"
 )
 
-// Code is which statements of the services ran in a search.
-type Code struct {
-	Packages []CodePackage `json:"packages"`
-}
-
-// CodePackage is a package of system/.
-type CodePackage struct {
-	Name string `json:"name"`
-	// OnPath says that an email passes through it.
-	OnPath     bool     `json:"on_path"`
-	Statements int      `json:"statements"`
-	Ran        int      `json:"ran"`
-	NotRun     []Branch `json:"not_run,omitempty"`
-}
-
-// Branch is a function or a branch that no schedule ran.
-type Branch struct {
-	File       string `json:"file"`
-	Line       int    `json:"line"`
-	Func       string `json:"func"`
-	Text       string `json:"text"` // of its first line
-	Statements int    `json:"statements"`
-}
-
-// Share of the statements that ran, as text. It is rounded down, so that 100 % means all.
-func (p CodePackage) Share() string {
+// shareThatRan is the share of the statements that ran, as text. It is rounded down, so that 100 % means all.
+func shareThatRan(p summary.CodePackage) string {
 	return fmt.Sprintf("%.1f %%", float64(1000*p.Ran/max(p.Statements, 1))/10)
 }
 
-// Ordered returns the packages on an email's path first, and of these the one with most statements that did not run.
-func (c *Code) Ordered() []CodePackage {
+// orderedPackages returns the packages on an email's path first, and of these the one with most statements that did not run.
+func orderedPackages(c *summary.Code) []summary.CodePackage {
 	later := map[bool]int{false: 1}
-	return slices.SortedStableFunc(slices.Values(c.Packages), func(a, b CodePackage) int {
+	return slices.SortedStableFunc(slices.Values(c.Packages), func(a, b summary.CodePackage) int {
 		return cmp.Or(later[a.OnPath]-later[b.OnPath], (b.Statements-b.Ran)-(a.Statements-a.Ran))
 	})
 }
 
-// Line gives the shares of statements that ran.
-func (c *Code) Line() string {
-	var onPath, all CodePackage
+// CodeLine gives the shares of statements that ran.
+func CodeLine(c *summary.Code) string {
+	var onPath, all summary.CodePackage
 	for _, p := range c.Packages {
 		all.Statements, all.Ran = all.Statements+p.Statements, all.Ran+p.Ran
 		if p.OnPath {
 			onPath.Statements, onPath.Ran = onPath.Statements+p.Statements, onPath.Ran+p.Ran
 		}
 	}
-	return fmt.Sprintf("%s of the statements on an email's path ran (%d of %d), and %s of all", onPath.Share(), onPath.Ran, onPath.Statements, all.Share())
+	return fmt.Sprintf("%s of the statements on an email's path ran (%d of %d), and %s of all", shareThatRan(onPath), onPath.Ran, onPath.Statements, shareThatRan(all))
 }
 
-// Largest names the three packages on an email's path with most statements that did not run.
-func (c *Code) Largest() string {
+// LargestCodeGaps names the three packages on an email's path with most statements that did not run.
+func LargestCodeGaps(c *summary.Code) string {
 	var words []string
-	for _, p := range c.Ordered() {
+	for _, p := range orderedPackages(c) {
 		if p.OnPath && p.Ran < p.Statements && len(words) < 3 {
 			words = append(words, fmt.Sprintf("%d in %s", p.Statements-p.Ran, path.Base(p.Name)))
 		}
@@ -68,22 +46,22 @@ func (c *Code) Largest() string {
 	return cmp.Or(strings.Join(words, ", "), "none")
 }
 
-// Text lists every branch that did not run.
-func (c *Code) Text() string {
+// CodeText lists every branch that did not run.
+func CodeText(c *summary.Code) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s.\nEach line is a function or a branch that no schedule ran, with the number of its statements.\n", c.Line())
-	for _, p := range c.Ordered() {
+	fmt.Fprintf(&b, "%s.\nEach line is a function or a branch that no schedule ran, with the number of its statements.\n", CodeLine(c))
+	for _, p := range orderedPackages(c) {
 		where := "on an email's path"
 		if !p.OnPath {
 			where = "not " + where
 		}
-		fmt.Fprintf(&b, "\n%s, %s: %s ran (%d of %d)\n%s", p.Name, where, p.Share(), p.Ran, p.Statements, p.Text())
+		fmt.Fprintf(&b, "\n%s, %s: %s ran (%d of %d)\n%s", p.Name, where, shareThatRan(p), p.Ran, p.Statements, branchLines(p))
 	}
 	return b.String()
 }
 
-// Text has a line for each branch that did not run.
-func (p CodePackage) Text() string {
+// branchLines has a line for each branch that did not run.
+func branchLines(p summary.CodePackage) string {
 	var b strings.Builder
 	for _, k := range p.NotRun {
 		text := k.Text
@@ -95,11 +73,11 @@ func (p CodePackage) Text() string {
 	return b.String()
 }
 
-func markdownCode(b *strings.Builder, c *Code) {
-	fmt.Fprintf(b, "\n%s.\n\n| on an email's path | statements | ran |\n|---|--:|--:|\n", c.Line())
-	for _, p := range c.Ordered() {
+func markdownCode(b *strings.Builder, c *summary.Code) {
+	fmt.Fprintf(b, "\n%s.\n\n| on an email's path | statements | ran |\n|---|--:|--:|\n", CodeLine(c))
+	for _, p := range orderedPackages(c) {
 		if p.OnPath {
-			fmt.Fprintf(b, "| %s | %d | %s |\n", Markdown(p.Name), p.Statements, p.Share())
+			fmt.Fprintf(b, "| %s | %d | %s |\n", Markdown(p.Name), p.Statements, shareThatRan(p))
 		}
 	}
 }

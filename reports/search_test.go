@@ -8,19 +8,20 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
 func TestEachReportHasTheSearchAndBothRunsAndOpensWithItsFindings(t *testing.T) {
 	t.Parallel()
-	first := Scenario{Verdict: verify.Invalid, Findings: []verify.Finding{{Invariant: "on-time", Verdict: verify.Invalid, Text: "late beside others"}}}
-	sum := Summary{
+	first := summary.Scenario{Verdict: verify.Invalid, Findings: []verify.Finding{{Invariant: "on-time", Verdict: verify.Invalid, Text: "late beside others"}}}
+	sum := summary.Run{
 		Verdict: verify.Fail,
-		Scenarios: []Scenario{
+		Scenarios: []summary.Scenario{
 			{Name: "green", Verdict: verify.Pass, First: &first},
 			{Name: "red", Verdict: verify.Fail, Findings: []verify.Finding{{Invariant: "nothing-lost", Verdict: verify.Fail, Text: "a ticket is gone"}}},
 		},
-		Search: &Search{Verdict: verify.Fail, Schedules: 4, Tried: []string{"a", "b"}, NotTried: []string{"c"}, Story: "one customer\n<script>x</script>\n"},
+		Search: &summary.Search{Verdict: verify.Fail, Schedules: 4, Tried: []string{"a", "b"}, NotTried: []string{"c"}, Story: "one customer\n<script>x</script>\n"},
 	}
 	dir := t.TempDir()
 	require.NoError(t, Write(dir, sum))
@@ -38,7 +39,7 @@ func TestEachReportHasTheSearchAndBothRunsAndOpensWithItsFindings(t *testing.T) 
 			require.NotContains(t, text, "<script>", name)
 		}
 	}
-	saved, err := Read(dir)
+	saved, err := summary.Read(dir)
 	require.NoError(t, err)
 	require.Equal(t, sum.Search, saved.Search)
 	require.Equal(t, first.Findings, saved.Scenarios[0].First.Findings)
@@ -47,7 +48,7 @@ func TestEachReportHasTheSearchAndBothRunsAndOpensWithItsFindings(t *testing.T) 
 func TestTheConclusionNamesTheFewKindsOfFaultThatWereNotTried(t *testing.T) {
 	t.Parallel()
 	last := func(verdict verify.Verdict, notTried ...string) string {
-		sentences := Summary{Search: &Search{Verdict: verdict, Schedules: 1, Tried: []string{"a"}, NotTried: notTried}}.Conclusion()
+		sentences := Conclusion(summary.Run{Search: &summary.Search{Verdict: verdict, Schedules: 1, Tried: []string{"a"}, NotTried: notTried}})
 		return sentences[len(sentences)-1]
 	}
 	require.Equal(t, "Not tried: b, c.", last(verify.Pass, "b", "c"))

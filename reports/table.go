@@ -6,6 +6,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 )
@@ -15,7 +16,7 @@ const plainWidth = 100
 
 // Table writes the closing table: what became of the emails of each variant, and of all marketing.
 // Colours are for terminals. It fits a width of 80 or more; 0 means there is no terminal.
-func Table(w io.Writer, s Summary, colours bool, width int) {
+func Table(w io.Writer, s summary.Run, colours bool, width int) {
 	if width <= 0 {
 		width = plainWidth
 	}
@@ -24,15 +25,15 @@ func Table(w io.Writer, s Summary, colours bool, width int) {
 	rows := []tableRow{{"     variant", shown.headings(true)}}
 	rest, restLabel := s, "     marketing emails"
 	for i, sc := range s.Scenarios {
-		rows = append(rows, tableRow{paint(sc.Verdict, colours) + " " + visible.Text(s.variant(sc)), shown.figures(sc.row())})
-		if i == s.CombinedTest() && sc.Marketing.Confirmed > 0 {
-			rows = append(rows, tableRow{"       its marketing", shown.figures(sc.marketingRow())})
-			rest = s.without(i)
+		rows = append(rows, tableRow{paint(sc.Verdict, colours) + " " + visible.Text(variantName(s, sc)), shown.figures(rowOf(sc))})
+		if i == CombinedTest(s) && sc.Marketing.Confirmed > 0 {
+			rows = append(rows, tableRow{"       its marketing", shown.figures(marketingRow(sc))})
+			rest = withoutVariant(s, i)
 			restLabel = "     others' marketing"
 		}
 	}
-	if _, marketing := rest.totals(); marketing.Confirmed > 0 {
-		_, unknown := rest.unknown()
+	if _, marketing := totals(rest); marketing.Confirmed > 0 {
+		_, unknown := unknownTotals(rest)
 		rows = append(rows, tableRow{restLabel, shown.figures(row{Outcomes: marketing, unknown: unknown})})
 	}
 	all, key := len(rows[0].cells), legend(s)
@@ -92,10 +93,10 @@ func layOut(rows []tableRow, n, width int) (table string, fits bool) {
 	return b.String(), spare >= 0
 }
 
-// variant names a result; the policy is left out where the run has only one of the
+// variantName names a result; the policy is left out where the run has only one of the
 // scenario.
-func (s Summary) variant(sc Scenario) string {
-	if sc.Name == combinedScenario && s.CombinedTest() >= 0 {
+func variantName(s summary.Run, sc summary.Scenario) string {
+	if sc.Name == combinedScenario && CombinedTest(s) >= 0 {
 		return "the " + combinedLabel
 	}
 	for _, other := range s.Scenarios {

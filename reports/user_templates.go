@@ -3,10 +3,12 @@ package reports
 import (
 	"slices"
 	"strings"
+
+	"mailproof/harness/summary"
 )
 
 // UserTemplatesNote says what was not compared because the templates were the user's, or is empty.
-func (s Summary) UserTemplatesNote() string {
+func UserTemplatesNote(s summary.Run) string {
 	var names []string
 	for _, sc := range s.Scenarios {
 		names = append(names, sc.UserTemplates...)

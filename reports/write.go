@@ -1,3 +1,5 @@
+// Package reports writes what a run found, for machines (summary.json,
+// junit.xml) and for people (summary.md, index.html, the closing table).
 package reports
 
 import (
@@ -13,22 +15,23 @@ import (
 	"unicode/utf8"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 )
 
 // Write puts summary.json, summary.md, junit.xml, index.html and, after a search, search.html into
 // the run's folder, each whole or not at all.
-func Write(dir string, s Summary) error {
+func Write(dir string, s summary.Run) error {
 	type file struct {
 		name string
-		make func(Summary) ([]byte, error)
+		make func(summary.Run) ([]byte, error)
 	}
 	files := []file{
 		{"summary.json", jsonReport},
 		{"summary.md", markdownReport},
 		{"junit.xml", junitReport},
-		{"index.html", func(s Summary) ([]byte, error) { return htmlReport(dir, s) }},
+		{"index.html", func(s summary.Run) ([]byte, error) { return htmlReport(dir, s) }},
 	}
 	if s.Search != nil && s.Search.Coverage != "" {
 		files = append(files, file{"search.html", searchPage})
@@ -59,20 +62,7 @@ func replaceFile(path string, body []byte) error {
 	return err
 }
 
-// Read reads the summary.json of a run.
-func Read(dir string) (s Summary, err error) {
-	path := filepath.Join(dir, "summary.json")
-	body, err := os.ReadFile(path)
-	if err != nil {
-		return s, fmt.Errorf("no finished run in %s: %w", dir, err)
-	}
-	if err := json.Unmarshal(body, &s); err != nil {
-		return s, fmt.Errorf("reading %s: %w", path, err)
-	}
-	return s, nil
-}
-
-func jsonReport(s Summary) ([]byte, error) { return indented(whole(s)) }
+func jsonReport(s summary.Run) ([]byte, error) { return indented(whole(s)) }
 
 // indented is JSON for people too: "<" stays "<".
 func indented(v any) ([]byte, error) {
@@ -85,17 +75,17 @@ func indented(v any) ([]byte, error) {
 }
 
 // whole replaces nil lists by empty ones, so that the JSON has no null.
-func whole(s Summary) Summary {
-	list := make([]Scenario, len(s.Scenarios))
+func whole(s summary.Run) summary.Run {
+	list := make([]summary.Scenario, len(s.Scenarios))
 	for i, sc := range s.Scenarios {
 		if sc.Findings == nil {
 			sc.Findings = []verify.Finding{}
 		}
 		if sc.Faults == nil {
-			sc.Faults = []FaultResult{}
+			sc.Faults = []summary.FaultResult{}
 		}
 		if sc.Invariants == nil {
-			sc.Invariants = []Checked{}
+			sc.Invariants = []verify.Checked{}
 		}
 		list[i] = sc
 	}
@@ -103,15 +93,15 @@ func whole(s Summary) Summary {
 	return s
 }
 
-func markdownReport(s Summary) ([]byte, error) {
+func markdownReport(s summary.Run) ([]byte, error) {
 	s = readable(s)
 	var b strings.Builder
 	fmt.Fprintf(&b, "# mailproof: %s\n\n", s.Verdict)
 	markdownAssertions(&b, s)
-	for _, sentence := range append(s.Conclusion(), s.warnings()...) {
+	for _, sentence := range append(Conclusion(s), warnings(s)...) {
 		b.WriteString(Markdown(oneLine(sentence)) + "\n")
 	}
-	b.WriteString("\n" + s.origin() + "\n")
+	b.WriteString("\n" + origin(s) + "\n")
 	fmt.Fprintf(&b, "Run it again: `%s`\n\n", s.Command)
 	markdownOpenings(&b, s)
 	if s.Gate != nil {
@@ -129,17 +119,17 @@ func markdownReport(s Summary) ([]byte, error) {
 	return []byte(visible.Text(b.String())), nil
 }
 
-func markdownTable(b *strings.Builder, s Summary) {
+func markdownTable(b *strings.Builder, s summary.Run) {
 	row := func(cells ...[]string) { b.WriteString("| " + strings.Join(slices.Concat(cells...), " | ") + " |\n") }
 	shown := layoutOf(s)
 	head := shown.headings(true)
 	row([]string{"scenario", "policy", "verdict"}, head, []string{"seconds", "what it does"})
 	b.WriteString("|---|---|---|" + strings.Repeat("--:|", len(head)+1) + "---|\n")
 	for _, sc := range s.Scenarios {
-		row([]string{sc.label(), sc.Policy, "**" + string(sc.Verdict) + "**"}, shown.figures(sc.row()),
+		row([]string{variantLabel(sc), sc.Policy, "**" + string(sc.Verdict) + "**"}, shown.figures(rowOf(sc)),
 			[]string{fmt.Sprintf("%.0f", sc.Seconds), Markdown(oneLine(sc.Title))})
 		if sc.Marketing.Confirmed > 0 {
-			row([]string{"↳ its marketing", "", ""}, shown.figures(sc.marketingRow()), []string{"", ""})
+			row([]string{"↳ its marketing", "", ""}, shown.figures(marketingRow(sc)), []string{"", ""})
 		}
 	}
 	b.WriteString("\n" + legend(s) + "\n")
@@ -147,17 +137,17 @@ func markdownTable(b *strings.Builder, s Summary) {
 		"Stopping a flood cancels the emails that still wait.\n")
 }
 
-func markdownScenario(b *strings.Builder, sc Scenario) {
-	fmt.Fprintf(b, "\n## %s (%s): %s\n\n%s.", sc.heading(), sc.Policy, sc.Verdict, capital(sc.Title))
+func markdownScenario(b *strings.Builder, sc summary.Scenario) {
+	fmt.Fprintf(b, "\n## %s (%s): %s\n\n%s.", variantHeading(sc), sc.Policy, sc.Verdict, capital(sc.Title))
 	if sc.Guarantee != "" {
 		fmt.Fprintf(b, " Guarantee: %s", sc.Guarantee)
 	}
 	b.WriteString("\n\n")
 	if sc.First != nil {
-		fmt.Fprintf(b, "- ran again alone: %s\n", Markdown(sc.FirstRun()))
+		fmt.Fprintf(b, "- ran again alone: %s\n", Markdown(FirstRun(sc)))
 	}
 	if sc.PostfixLog != nil {
-		fmt.Fprintf(b, "- %s\n", sc.PostfixLog.sentence())
+		fmt.Fprintf(b, "- %s\n", logReaderSentence(*sc.PostfixLog))
 	}
 	for _, f := range sc.Faults {
 		fmt.Fprintf(b, "- fault %s ×%d, %s: %s\n", f.Name, f.Count, faultOutcome(f), Markdown(witness(f)))
@@ -171,7 +161,7 @@ func markdownScenario(b *strings.Builder, sc Scenario) {
 	for _, f := range firstFindings(sc.Findings) {
 		fmt.Fprintf(b, "- **%s** %s %s: %s\n", f.Verdict, f.Invariant, Markdown(f.Key), Markdown(oneLine(f.Text)))
 	}
-	if rest := sc.findingsNotShown(); rest > 0 {
+	if rest := findingsNotShown(sc); rest > 0 {
 		fmt.Fprintf(b, "- and %s more findings; summary.json lists up to %d of each check\n", number(rest), verify.MaxFindings)
 	}
 	if sc.Verdict != verify.Pass {
@@ -190,7 +180,9 @@ const maxFindings = 25
 
 func firstFindings(all []verify.Finding) []verify.Finding { return all[:min(len(all), maxFindings)] }
 
-func (s Scenario) findingsNotShown() int { return s.FindingCount() - len(firstFindings(s.Findings)) }
+func findingsNotShown(s summary.Scenario) int {
+	return s.FindingCount() - len(firstFindings(s.Findings))
+}
 
 func oneLine(s string) string {
 	first, _, cut := strings.Cut(strings.TrimSpace(s), "\n")
@@ -208,7 +200,7 @@ func capital(s string) string {
 	return strings.ToUpper(string(r)) + s[n:]
 }
 
-func witness(f FaultResult) string {
+func witness(f summary.FaultResult) string {
 	switch {
 	case f.Witness != "":
 		return f.Witness
@@ -220,14 +212,14 @@ func witness(f FaultResult) string {
 }
 
 // faultOutcome and measurementName replace the words that summary.json keeps for programs.
-func faultOutcome(f FaultResult) string {
+func faultOutcome(f summary.FaultResult) string {
 	if f.Outcome == evidence.Installed {
 		return "injected"
 	}
 	return string(f.Outcome)
 }
 
-func measurementName(m Measurement) string {
+func measurementName(m summary.Measurement) string {
 	switch m.Name {
 	case "arrivals not made":
 		return "skipped customers"
@@ -237,7 +229,7 @@ func measurementName(m Measurement) string {
 	return m.Name
 }
 
-func measured(sc Scenario, m Measurement) string {
+func measured(sc summary.Scenario, m summary.Measurement) string {
 	text := fmt.Sprintf("%.4g", m.Value)
 	if m.Value >= 1000 { // that format would round a count, and give it an exponent
 		text = number(int(math.Round(m.Value)))
@@ -246,17 +238,10 @@ func measured(sc Scenario, m Measurement) string {
 		text += " " + m.Unit
 	}
 	if m.Unit == "ms" || m.Unit == "s" {
-		text += ", " + sc.withKills()
+		text += ", " + withKills(sc)
 	}
 	if m.Note != "" {
 		text += " (" + m.Note + ")"
 	}
 	return text
-}
-
-func postgresName(v string) string {
-	if strings.HasPrefix(v, "PostgreSQL") {
-		return v
-	}
-	return "Postgres " + v
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/internal/kills"
 	"mailproof/loadgen"
 )
 
@@ -42,7 +42,7 @@ func (c *checking) measure(name string, value float64, unit, note string) {
 }
 
 // withKills completes a sentence about a latency.
-func (c *checking) withKills() string { return ", " + kills.Phrase(kills.Any(c.History)) }
+func (c *checking) withKills() string { return ", " + summary.WithKills(summary.AnyKill(c.History)) }
 
 // measureLatency adds the figures of a distribution; ∞ is written as -1.
 func (c *checking) measureLatency(name string, l *loadgen.Latency) {

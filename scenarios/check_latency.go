@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
-	"mailproof/reports"
 )
 
 // checkAllTicketsFast times each ticket of the load that was not cancelled, whatever fault the ticket met.
@@ -70,13 +70,13 @@ func firstStored(m *verify.Mail) int64 {
 	return copies[0].DotAt
 }
 
-// assertP95 gives the reports a p95 that has a limit. only is [reports.TicketP95.Only].
+// assertP95 gives the reports a p95 that has a limit. only is [summary.TicketP95.Only].
 func (c *checking) assertP95(l *loadgen.Latency, limit time.Duration, only string) {
 	ofAllTickets := c.runner.p95 != nil && c.runner.p95.Only == ""
 	if l.N() == 0 || ofAllTickets {
 		return
 	}
-	c.runner.p95 = &reports.TicketP95{Tickets: l.N(), Only: only, P95: -1, Limit: loadgen.Milliseconds(limit)}
+	c.runner.p95 = &summary.TicketP95{Tickets: l.N(), Only: only, P95: -1, Limit: loadgen.Milliseconds(limit)}
 	if p95 := l.Quantile(0.95); p95 != loadgen.Never {
 		c.runner.p95.P95 = loadgen.Milliseconds(p95)
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 func checkExactlyOnce(c *checking) {
@@ -61,9 +61,9 @@ func leftUnknownFor(m *verify.Mail, status string) bool {
 	return slices.ContainsFunc(m.Transitions, func(tr verify.Transition) bool { return tr.From == "UNKNOWN" && tr.To == status })
 }
 
-func (c *checking) postfixLogFigures() *reports.PostfixLog {
+func (c *checking) postfixLogFigures() *summary.PostfixLog {
 	if c.runner.postfixLog == nil {
-		c.runner.postfixLog = &reports.PostfixLog{}
+		c.runner.postfixLog = &summary.PostfixLog{}
 	}
 	return c.runner.postfixLog
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
-	"mailproof/reports"
 )
 
 func withLogReader() *floodBuilder {
@@ -29,16 +29,16 @@ func TestWithTheLogReaderEachEmailArrivesOnceAndNoneStaysUnknown(t *testing.T) {
 		afterUnknown, final string
 		copies              int
 		cancelled           bool
-		want                reports.PostfixLog
+		want                summary.PostfixLog
 		failed              []string
 	}{
-		"found":              {"SENT", "sent", 1, false, reports.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 2}, nil},
-		"sent again":         {"PENDING", "sent", 1, false, reports.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 2}, nil},
-		"cancelled":          {"CANCELLED", "cancelled", 0, true, reports.PostfixLog{Required: 1, ExactlyOnce: 1}, nil},
-		"wrongly found":      {"SENT", "sent", 0, false, reports.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce}},
-		"wrongly sent again": {"PENDING", "sent", 2, false, reports.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce}},
-		"left undelivered":   {"UNKNOWN", "unknown", 0, false, reports.PostfixLog{Unknown: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce, nothingStaysUnknown}},
-		"cancelled and left": {"UNKNOWN", "unknown", 0, true, reports.PostfixLog{Unknown: 1, Required: 1, ExactlyOnce: 1}, []string{nothingStaysUnknown}},
+		"found":              {"SENT", "sent", 1, false, summary.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 2}, nil},
+		"sent again":         {"PENDING", "sent", 1, false, summary.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 2}, nil},
+		"cancelled":          {"CANCELLED", "cancelled", 0, true, summary.PostfixLog{Required: 1, ExactlyOnce: 1}, nil},
+		"wrongly found":      {"SENT", "sent", 0, false, summary.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce}},
+		"wrongly sent again": {"PENDING", "sent", 2, false, summary.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce}},
+		"left undelivered":   {"UNKNOWN", "unknown", 0, false, summary.PostfixLog{Unknown: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce, nothingStaysUnknown}},
+		"cancelled and left": {"UNKNOWN", "unknown", 0, true, summary.PostfixLog{Unknown: 1, Required: 1, ExactlyOnce: 1}, []string{nothingStaysUnknown}},
 	} {
 		b := withLogReader()
 		b.ticket("0", time.Second, time.Second)
@@ -114,9 +114,9 @@ func TestTheCombinedTestFailsWithTheChecksOfTheLogReader(t *testing.T) {
 	for _, check := range []string{exactlyOnce, nothingStaysUnknown} {
 		sum := passedGate(t)
 		require.NotContains(t, DecideGate(sum, Criteria(), again).Criteria[8].Figure, "log reader", "as in a saved gate")
-		flood := &sum.Scenarios[slices.IndexFunc(sum.Scenarios, func(s reports.Scenario) bool { return s.Name == wholeFloodName })]
+		flood := &sum.Scenarios[slices.IndexFunc(sum.Scenarios, func(s summary.Scenario) bool { return s.Name == wholeFloodName })]
 		flood.Findings = []verify.Finding{{Invariant: check, Verdict: verify.Fail}}
-		flood.PostfixLog = &reports.PostfixLog{Required: 9, ExactlyOnce: 8, Unknown: 1}
+		flood.PostfixLog = &summary.PostfixLog{Required: 9, ExactlyOnce: 8, Unknown: 1}
 		combined := DecideGate(sum, Criteria(), again).Criteria[8]
 		require.Equal(t, verify.Fail, combined.Verdict)
 		require.Contains(t, combined.Figure, "8 of 9 emails exactly once and 1 still UNKNOWN")

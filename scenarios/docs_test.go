@@ -13,7 +13,7 @@ import (
 	"mailproof/harness/mutants"
 	"mailproof/harness/verify"
 	"mailproof/internal/docgen"
-	"mailproof/internal/plainwords"
+	"mailproof/reports"
 )
 
 func TestDocsListEveryCheck(t *testing.T) {
@@ -28,8 +28,8 @@ func TestDocsListEveryCheck(t *testing.T) {
 		if slices.Contains(general, c.Name()) {
 			mark = "every"
 		}
-		name := docgen.Code(plainwords.Check(c.Name()))
-		if plainwords.Check(c.Name()) != c.Name() {
+		name := docgen.Code(reports.CheckName(c.Name()))
+		if reports.CheckName(c.Name()) != c.Name() {
 			name += " (id " + docgen.Code(c.Name()) + ")"
 		}
 		rows[mark] += fmt.Sprintf("| %s | %s |\n", name, requirements.ReplaceAllString(c.Statement(), ""))

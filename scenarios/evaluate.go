@@ -1,11 +1,11 @@
 package scenarios
 
-import "mailproof/reports"
+import "mailproof/harness/summary"
 
 // EvaluateAgain evaluates a finished run from its evidence and returns its summary. Versions,
 // commands and times come from the earlier summary. The criteria of a gate are decided again.
-func EvaluateAgain(dir string) (reports.Summary, error) {
-	sum, err := reports.Read(dir)
+func EvaluateAgain(dir string) (summary.Run, error) {
+	sum, err := summary.Read(dir)
 	if err != nil {
 		return sum, err
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/internal/kills"
 	"mailproof/reports"
 )
 
@@ -91,7 +91,7 @@ func Criteria() []Criterion {
 			Scenario: "permanent-errors", By: []string{deadAtOnce, stillTried, "dead-justified"},
 			Figure: andSMS(func(r results) string {
 				return fmt.Sprintf("%.0f emails with a permanent error: %.3g attempts each, dead letter %s later (p95, %s); %.0f with a temporary error alongside them: %.3g attempts each",
-					r.measured("emails with a permanent error"), r.measured(attemptsPermanent), milliseconds(r.measured(deadLetterDelay)), kills.Phrase(r.first().Kills > 0),
+					r.measured("emails with a permanent error"), r.measured(attemptsPermanent), milliseconds(r.measured(deadLetterDelay)), summary.WithKills(r.first().Kills > 0),
 					r.measured("emails with a temporary error"), r.measured(attemptsTemporary))
 			}),
 		},
@@ -101,7 +101,7 @@ func Criteria() []Criterion {
 			Figure: func(r results) string {
 				return fmt.Sprintf("tickets p95 %s in the flood, %s alone (< 5 s), %s; at least %.0f marketing emails waited",
 					milliseconds(r.measured("tickets in the flood, to SENT, p95")), milliseconds(r.measured("tickets alone, to SENT, p95")),
-					kills.Phrase(r.first().Kills > 0), r.measured("marketing queue, shortest"))
+					summary.WithKills(r.first().Kills > 0), r.measured("marketing queue, shortest"))
 			},
 		},
 		{
@@ -230,8 +230,8 @@ func AsksForRealDelays(names []string) bool {
 // decided again. If the run never reached its scenarios, each criterion has the run's
 // verdict and its reason. again returns the command that decides one criterion again.
 // A gate that was saved without the combined test or the failure scenarios is decided without them, so it keeps its verdict.
-func DecideGate(sum reports.Summary, criteria []Criterion, again func(id string) string) reports.Gate {
-	g, all := reports.Gate{Verdict: verify.Pass}, All(Draw{})
+func DecideGate(sum summary.Run, criteria []Criterion, again func(id string) string) summary.Gate {
+	g, all := summary.Gate{Verdict: verify.Pass}, All(Draw{})
 	for _, c := range criteria {
 		isLater := c.ID == combinedID || c.ID == faultsID
 		if isLater && savedWithout(sum.Gate, c.ID) {
@@ -249,12 +249,12 @@ func DecideGate(sum reports.Summary, criteria []Criterion, again func(id string)
 			decided = both(decided, part.decide(part.results(sum, all)))
 		}
 		if sum.NotRun != "" && len(sum.Scenarios) == 0 {
-			decided = reports.Criterion{ID: c.ID, Text: c.Text, Verdict: sum.Verdict, Reason: "not evaluated: " + sum.NotRun}
+			decided = summary.Criterion{ID: c.ID, Text: c.Text, Verdict: sum.Verdict, Reason: "not evaluated: " + sum.NotRun}
 		}
 		decided.Command = again(c.ID)
 		g.Criteria = append(g.Criteria, decided)
 		g.Verdict = verify.Worse(g.Verdict, decided.Verdict)
-		g.Short = g.Short || c.RealDelays && slices.ContainsFunc(r.list, func(s reports.Scenario) bool {
+		g.Short = g.Short || c.RealDelays && slices.ContainsFunc(r.list, func(s summary.Scenario) bool {
 			return len(s.RetryDelays) > 0 && !slices.Equal(s.RetryDelays, realDelays()) // a variant that failed at its start has none
 		})
 	}
@@ -265,16 +265,16 @@ func DecideGate(sum reports.Summary, criteria []Criterion, again func(id string)
 	return g
 }
 
-func savedWithout(saved *reports.Gate, id string) bool {
-	return saved != nil && !slices.ContainsFunc(saved.Criteria, func(c reports.Criterion) bool { return c.ID == id })
+func savedWithout(saved *summary.Gate, id string) bool {
+	return saved != nil && !slices.ContainsFunc(saved.Criteria, func(c summary.Criterion) bool { return c.ID == id })
 }
 
 // busyCriteria returns the criteria that have not passed, if each of them is invalid and ran while the
 // machine was measured to be too busy to decide a time limit. Otherwise it returns none.
-func busyCriteria(g reports.Gate, variants []reports.Scenario) (ids []string) {
+func busyCriteria(g summary.Gate, variants []summary.Scenario) (ids []string) {
 	excusedLimit := func(f verify.Finding) bool { return f.Limit && f.Verdict == verify.Invalid }
 	for _, c := range g.Red() {
-		ranBusy := func(s reports.Scenario) bool {
+		ranBusy := func(s summary.Scenario) bool {
 			return s.Machine != "" && s.Verdict != verify.Pass && slices.Contains(c.Variants, s.Name+"/"+s.Policy)
 		}
 		busy := slices.ContainsFunc(c.Findings, excusedLimit) || slices.ContainsFunc(variants, ranBusy)
@@ -287,7 +287,7 @@ func busyCriteria(g reports.Gate, variants []reports.Scenario) (ids []string) {
 }
 
 // both adds the decision of a criterion's next scenario to that of those before.
-func both(first, second reports.Criterion) reports.Criterion {
+func both(first, second summary.Criterion) summary.Criterion {
 	if verify.Worse(first.Verdict, second.Verdict) != first.Verdict {
 		first.Verdict, first.Reason = second.Verdict, second.Reason
 		first.Evidence = slices.Concat(second.Evidence, first.Evidence)
@@ -302,12 +302,12 @@ func both(first, second reports.Criterion) reports.Criterion {
 
 // results are the variants of one run that decide a criterion.
 type results struct {
-	list    []reports.Scenario
+	list    []summary.Scenario
 	missing []string
-	others  []reports.Scenario // of the same run
+	others  []summary.Scenario // of the same run
 }
 
-func (c Criterion) results(sum reports.Summary, all []Scenario) results {
+func (c Criterion) results(sum summary.Run, all []Scenario) results {
 	var r results
 	there := map[string]bool{}
 	for _, s := range sum.Scenarios {
@@ -328,8 +328,8 @@ func (c Criterion) results(sum reports.Summary, all []Scenario) results {
 	return r
 }
 
-func (c Criterion) decide(r results) reports.Criterion {
-	out := reports.Criterion{ID: c.ID, Text: c.Text, Verdict: verify.Pass}
+func (c Criterion) decide(r results) summary.Criterion {
+	out := summary.Criterion{ID: c.ID, Text: c.Text, Verdict: verify.Pass}
 	worst := "" // the evidence for out.Reason
 	worsen := func(v verify.Verdict, reason, file string) {
 		if verify.Worse(out.Verdict, v) != out.Verdict {
@@ -349,7 +349,7 @@ func (c Criterion) decide(r results) reports.Criterion {
 		v, why, findings := c.decideVariant(s)
 		worsen(v, why, file)
 		if v == verify.Pass && s.First != nil {
-			out.SecondTries = append(out.SecondTries, id+" passed at the second try: "+s.FirstRun())
+			out.SecondTries = append(out.SecondTries, id+" passed at the second try: "+reports.FirstRun(s))
 		}
 		out.Findings = append(out.Findings, findings...)
 		for _, name := range c.By {
@@ -384,12 +384,12 @@ func (c Criterion) decide(r results) reports.Criterion {
 	return out
 }
 
-func (c Criterion) evidenceOf(s reports.Scenario) string {
+func (c Criterion) evidenceOf(s summary.Scenario) string {
 	return filepath.Join(s.Dir, cmp.Or(c.Evidence, evidence.FileName))
 }
 
 // decideVariant is what one variant says about the criterion.
-func (c Criterion) decideVariant(s reports.Scenario) (v verify.Verdict, why string, mine []verify.Finding) {
+func (c Criterion) decideVariant(s summary.Scenario) (v verify.Verdict, why string, mine []verify.Finding) {
 	v = verify.Pass
 	all, spoken := verify.Pass, false // of every finding; by a check of By
 	for _, f := range s.Findings {
@@ -413,7 +413,7 @@ func (c Criterion) decideVariant(s reports.Scenario) (v verify.Verdict, why stri
 
 // concerns reports whether a finding in one of the criterion's variants counts for it: see By
 // and Everywhere.
-func (c Criterion) concerns(s reports.Scenario, f verify.Finding) bool {
+func (c Criterion) concerns(s summary.Scenario, f verify.Finding) bool {
 	if slices.Contains(c.By, f.Invariant) {
 		return true
 	}
@@ -426,7 +426,7 @@ func (c Criterion) concerns(s reports.Scenario, f verify.Finding) bool {
 }
 
 // notEvaluated says why an invariant decided nothing in a variant; "" if it did.
-func notEvaluated(result reports.Scenario, name string) string {
+func notEvaluated(result summary.Scenario, name string) string {
 	for _, k := range result.Invariants {
 		if k.Name != name {
 			continue
@@ -457,7 +457,7 @@ func durations(all []time.Duration) string {
 }
 
 // decideGateAgain decides the criteria of a finished gate from its new summary.
-func decideGateAgain(sum reports.Summary) (*reports.Gate, error) {
+func decideGateAgain(sum summary.Run) (*summary.Gate, error) {
 	criteria, err := ChooseCriteria(Criteria(), sum.Gate.Only)
 	if err != nil {
 		return nil, err

@@ -6,14 +6,14 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
-	"mailproof/reports"
+	"mailproof/harness/summary"
 )
 
 // What the lines of the gate say, from the variants alone.
 
-func (r results) first() reports.Scenario {
+func (r results) first() summary.Scenario {
 	if len(r.list) == 0 {
-		return reports.Scenario{}
+		return summary.Scenario{}
 	}
 	return r.list[0]
 }
@@ -76,7 +76,7 @@ func (r results) wholeFlood() string {
 func (r results) failureScenarios() string {
 	var parts []string
 	for _, s := range slices.Concat(r.list, r.others) {
-		one := results{list: []reports.Scenario{s}}
+		one := results{list: []summary.Scenario{s}}
 		var what string
 		switch s.Name {
 		case "cancel-races":
@@ -120,7 +120,7 @@ func (r results) givenUp() string {
 
 func (r results) idling() string {
 	refused := ""
-	if i := slices.IndexFunc(r.others, func(s reports.Scenario) bool { return s.Name == refusedName }); i >= 0 {
+	if i := slices.IndexFunc(r.others, func(s summary.Scenario) bool { return s.Name == refusedName }); i >= 0 {
 		refused = fmt.Sprintf(" %.1f %% while it refuses connections,", results{list: r.others[i:]}.measured(refusedCPU))
 	}
 	return fmt.Sprintf("%s %.1f %% of a core while the server rejects every email,%s %.1f %% idle (< %d %%); %.3g deliveries per email",

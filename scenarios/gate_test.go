@@ -9,18 +9,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
 
 // passedGate is the summary of a run in which every variant of the gate passed.
-func passedGate(t *testing.T) reports.Summary {
+func passedGate(t *testing.T) summary.Run {
 	t.Helper()
 	chosen := GateScenarios(All(Draw{RealDelays: true}), Criteria())
-	sum := reports.Summary{Verdict: verify.Pass, Seed: 7, RunID: "20260301-120000-7"}
+	sum := summary.Run{Verdict: verify.Pass, Seed: 7, RunID: "20260301-120000-7"}
 	for _, s := range chosen {
 		for _, v := range s.Variants {
-			result := reports.Scenario{
+			result := summary.Scenario{
 				Name: s.Name, Policy: v.Name(), Verdict: verify.Pass, Seconds: 10, Dir: variantFolder(s, v),
 				RetryDelays: s.System.RetryDelays, MaxAttempts: s.System.MaxAttempts,
 				Counts: verify.Counts{Confirmed: 520, Delivered: 520},
@@ -33,10 +34,10 @@ func passedGate(t *testing.T) reports.Summary {
 			}
 			slices.Sort(names)
 			for _, name := range slices.Compact(names) {
-				result.Invariants = append(result.Invariants, reports.Checked{Name: name, Looked: 520})
+				result.Invariants = append(result.Invariants, verify.Checked{Name: name, Looked: 520})
 			}
 			for _, f := range s.FaultNames {
-				result.Faults = append(result.Faults, reports.FaultResult{Name: f, Outcome: evidence.Installed, Witness: "520 seen", Count: 520})
+				result.Faults = append(result.Faults, summary.FaultResult{Name: f, Outcome: evidence.Installed, Witness: "520 seen", Count: 520})
 			}
 			for _, q := range mainQueues() {
 				result.Queues = append(result.Queues, evidence.QueueState{Name: q, Type: "quorum", Leader: "r1@localhost", Members: 3, Online: 3})
@@ -49,15 +50,15 @@ func passedGate(t *testing.T) reports.Summary {
 
 func again(id string) string { return "mailproof gate --only " + id }
 
-func criterion(t *testing.T, g reports.Gate, id string) reports.Criterion {
+func criterion(t *testing.T, g summary.Gate, id string) summary.Criterion {
 	t.Helper()
-	i := slices.IndexFunc(g.Criteria, func(c reports.Criterion) bool { return c.ID == id })
+	i := slices.IndexFunc(g.Criteria, func(c summary.Criterion) bool { return c.ID == id })
 	require.NotEqual(t, -1, i, id)
 	return g.Criteria[i]
 }
 
 // editVariant changes one variant of a summary.
-func editVariant(sum *reports.Summary, name string, change func(*reports.Scenario)) {
+func editVariant(sum *summary.Run, name string, change func(*summary.Scenario)) {
 	for i := range sum.Scenarios {
 		if s := &sum.Scenarios[i]; s.Name == name || s.Name+"/"+s.Policy == name {
 			change(s)
@@ -66,8 +67,8 @@ func editVariant(sum *reports.Summary, name string, change func(*reports.Scenari
 }
 
 // finds adds a finding to a variant, as its evaluate would.
-func finds(v verify.Verdict, invariant string) func(*reports.Scenario) {
-	return func(s *reports.Scenario) {
+func finds(v verify.Verdict, invariant string) func(*summary.Scenario) {
+	return func(s *summary.Scenario) {
 		s.Findings = append(s.Findings, verify.Finding{Invariant: invariant, Verdict: v, Key: "ticket:1", Text: "planted"})
 		s.Verdict = verify.Worse(s.Verdict, v)
 	}
@@ -96,13 +97,13 @@ func TestAGateWhoseVariantsPassedPasses(t *testing.T) {
 // What befalls a variant decides exactly the criteria that rest on it.
 func TestACriterionIsAsGoodAsItsVariants(t *testing.T) {
 	t.Parallel()
-	gone := func(name string) func(*reports.Summary) {
-		return func(sum *reports.Summary) {
-			sum.Scenarios = slices.DeleteFunc(sum.Scenarios, func(s reports.Scenario) bool { return s.Name+"/"+s.Policy == name })
+	gone := func(name string) func(*summary.Run) {
+		return func(sum *summary.Run) {
+			sum.Scenarios = slices.DeleteFunc(sum.Scenarios, func(s summary.Scenario) bool { return s.Name+"/"+s.Policy == name })
 		}
 	}
-	edit := func(name string, change func(*reports.Scenario)) func(*reports.Summary) {
-		return func(sum *reports.Summary) { editVariant(sum, name, change) }
+	edit := func(name string, change func(*summary.Scenario)) func(*summary.Run) {
+		return func(sum *summary.Run) { editVariant(sum, name, change) }
 	}
 	nothing := map[string]verify.Verdict{}
 	for _, c := range Criteria() {
@@ -111,15 +112,15 @@ func TestACriterionIsAsGoodAsItsVariants(t *testing.T) {
 	const pass, fail, invalid, unknown, broken, skipped = verify.Pass, verify.Fail, verify.Invalid, verify.Undecided, verify.HarnessError, verify.SkippedRun
 	for _, c := range []struct {
 		name   string
-		change func(*reports.Summary)
+		change func(*summary.Run)
 		want   map[string]verify.Verdict // those that are no pass
 		says   string                    // in the reason of the first of them
 	}{
 		{"one email doubled", edit("duplicate-events", finds(fail, "duplicates-explained")), map[string]verify.Verdict{"AC1": fail}, "duplicates-explained ticket:1: planted"},
 		{"a classic queue", edit("duplicate-events", finds(fail, "quorum-queues")), map[string]verify.Verdict{"AC2": fail}, "quorum-queues"},
 		{"a classic queue in another variant", edit("dlq-replay", finds(fail, "quorum-queues")), map[string]verify.Verdict{"AC2": fail}, "dlq-replay/at-least-once: quorum-queues"},
-		{"no list of queues", edit("duplicate-events", func(s *reports.Scenario) { s.Queues = nil }), map[string]verify.Verdict{"AC2": invalid}, "no queue q.notify.ticket"},
-		{"the dead-letter queue is not listed", edit("duplicate-events", func(s *reports.Scenario) { s.Queues = s.Queues[:0:0] }), map[string]verify.Verdict{"AC2": invalid}, "no queue"},
+		{"no list of queues", edit("duplicate-events", func(s *summary.Scenario) { s.Queues = nil }), map[string]verify.Verdict{"AC2": invalid}, "no queue q.notify.ticket"},
+		{"the dead-letter queue is not listed", edit("duplicate-events", func(s *summary.Scenario) { s.Queues = s.Queues[:0:0] }), map[string]verify.Verdict{"AC2": invalid}, "no queue"},
 		{"one policy fails", edit("kill-mid-send/at-most-once", finds(fail, "nothing-lost")), map[string]verify.Verdict{"AC3": fail}, "nothing-lost"},
 		{"an attempt too many", edit("smtp-rejects-all", finds(fail, "exact-attempts")), map[string]verify.Verdict{"AC4": fail}, "exact-attempts"},
 		{"given up early", edit("smtp-rejects-all", finds(fail, "dead-justified")), map[string]verify.Verdict{"AC4": fail}, "dead-justified"},
@@ -128,7 +129,7 @@ func TestACriterionIsAsGoodAsItsVariants(t *testing.T) {
 		{"lost while SMTP is down", edit("smtp-rejects-all", finds(fail, "nothing-lost")), map[string]verify.Verdict{"AC4": fail, "AC8": fail}, ""},
 		{"the CPU was not measured", edit("smtp-rejects-all", finds(invalid, noHotLoop)), map[string]verify.Verdict{"AC8": invalid}, ""},
 		{"dead-justified claims nothing of another variant", edit("permanent-errors", finds(fail, "dead-justified")), map[string]verify.Verdict{"AC5": fail}, ""},
-		{"what the criterion is about is said first", edit("permanent-errors", func(s *reports.Scenario) {
+		{"what the criterion is about is said first", edit("permanent-errors", func(s *summary.Scenario) {
 			finds(fail, "retry-discipline")(s)
 			finds(fail, deadAtOnce)(s)
 			finds(fail, stillTried)(s)
@@ -143,42 +144,42 @@ func TestACriterionIsAsGoodAsItsVariants(t *testing.T) {
 		{"a shared variant is missing", gone("smtp-rejects-all/at-least-once"), map[string]verify.Verdict{"AC4": invalid, "AC8": invalid}, ""},
 		{"a variant proves nothing", edit("duplicate-events", finds(invalid, "assurance")), map[string]verify.Verdict{"AC1": invalid, "AC2": invalid}, ""},
 		{"the harness failed", edit("permanent-errors", finds(broken, "harness")), map[string]verify.Verdict{"AC5": broken}, ""},
-		{"a variant that broke at its start", edit("smtp-rejects-all", func(s *reports.Scenario) {
-			*s = reports.Scenario{Name: s.Name, Policy: s.Policy, Dir: s.Dir}
+		{"a variant that broke at its start", edit("smtp-rejects-all", func(s *summary.Scenario) {
+			*s = summary.Scenario{Name: s.Name, Policy: s.Policy, Dir: s.Dir}
 			finds(broken, "harness")(s)
 		}), map[string]verify.Verdict{"AC4": broken, "AC8": broken}, "harness"},
 		{"still moving at the time limit", edit("dlq-replay", finds(unknown, "quiesced")), map[string]verify.Verdict{"AC7": unknown}, ""},
-		{"a fail outweighs an invalid run", edit("dlq-replay", func(s *reports.Scenario) {
+		{"a fail outweighs an invalid run", edit("dlq-replay", func(s *summary.Scenario) {
 			finds(invalid, "assurance")(s)
 			finds(fail, "duplicates-explained")(s)
 		}), map[string]verify.Verdict{"AC7": fail}, "duplicates-explained"},
-		{"skipped is not passed", edit("dlq-replay", func(s *reports.Scenario) { s.Verdict = skipped }), map[string]verify.Verdict{"AC7": skipped}, "variant dlq-replay/at-least-once is skipped"},
-		{"a verdict without a finding", edit("smtp-rejects-all", func(s *reports.Scenario) { s.Verdict = fail }), map[string]verify.Verdict{"AC4": fail, "AC8": fail}, ""},
-		{"an invariant that looked at nothing", edit("permanent-errors", func(s *reports.Scenario) {
+		{"skipped is not passed", edit("dlq-replay", func(s *summary.Scenario) { s.Verdict = skipped }), map[string]verify.Verdict{"AC7": skipped}, "variant dlq-replay/at-least-once is skipped"},
+		{"a verdict without a finding", edit("smtp-rejects-all", func(s *summary.Scenario) { s.Verdict = fail }), map[string]verify.Verdict{"AC4": fail, "AC8": fail}, ""},
+		{"an invariant that looked at nothing", edit("permanent-errors", func(s *summary.Scenario) {
 			for i := range s.Invariants {
 				if s.Invariants[i].Name == deadAtOnce {
 					s.Invariants[i].Looked = 0
 				}
 			}
 		}), map[string]verify.Verdict{"AC5": invalid}, "had nothing to look at"},
-		{"an invariant that was skipped", edit("duplicate-events", func(s *reports.Scenario) {
+		{"an invariant that was skipped", edit("duplicate-events", func(s *summary.Scenario) {
 			for i := range s.Invariants {
 				if s.Invariants[i].Name == "quorum-queues" {
 					s.Invariants[i].Skipped = "the broker's queues were not recorded"
 				}
 			}
 		}), map[string]verify.Verdict{"AC2": invalid}, "were not recorded"},
-		{"an invariant that is not there", edit("dlq-replay", func(s *reports.Scenario) { s.Invariants = nil }), map[string]verify.Verdict{"AC7": invalid}, "was not evaluated"},
+		{"an invariant that is not there", edit("dlq-replay", func(s *summary.Scenario) { s.Invariants = nil }), map[string]verify.Verdict{"AC7": invalid}, "was not evaluated"},
 		{
-			"shortened delays", edit("smtp-rejects-all", func(s *reports.Scenario) { s.RetryDelays = []time.Duration{time.Second} }),
+			"shortened delays", edit("smtp-rejects-all", func(s *summary.Scenario) { s.RetryDelays = []time.Duration{time.Second} }),
 			map[string]verify.Verdict{"AC4": skipped, "AC8": skipped},
 			"the delays were 1s, and only 10s, 1m, 5m decide it",
 		},
-		{"shortened delays hide no failure", edit("smtp-rejects-all", func(s *reports.Scenario) {
+		{"shortened delays hide no failure", edit("smtp-rejects-all", func(s *summary.Scenario) {
 			s.RetryDelays = []time.Duration{time.Second}
 			finds(fail, "exact-attempts")(s)
 		}), map[string]verify.Verdict{"AC4": fail, "AC8": skipped}, "exact-attempts"},
-		{"nothing was run", func(sum *reports.Summary) { sum.Scenarios = nil }, nothing, "the run holds no variant"},
+		{"nothing was run", func(sum *summary.Run) { sum.Scenarios = nil }, nothing, "the run holds no variant"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -242,7 +243,7 @@ func TestAGateSavedWithoutTheCombinedTestKeepsItsVerdict(t *testing.T) {
 	t.Parallel()
 	sum := passedGate(t)
 	today := DecideGate(sum, Criteria(), again)
-	sum.Scenarios = slices.DeleteFunc(sum.Scenarios, func(s reports.Scenario) bool {
+	sum.Scenarios = slices.DeleteFunc(sum.Scenarios, func(s summary.Scenario) bool {
 		return slices.Contains(criterion(t, today, combinedID).Variants, s.Name+"/"+s.Policy)
 	})
 	earlier := DecideGate(sum, Criteria()[:8], again)
@@ -261,12 +262,12 @@ func TestAGateSavedWithoutTheCombinedTestKeepsItsVerdict(t *testing.T) {
 
 func TestCriteriaAreBusyOnlyIfNothingElseIsWrong(t *testing.T) {
 	t.Parallel()
-	ranBusy := func(s *reports.Scenario) { s.Machine = "the machine was late" }
-	missedLimit := func(s *reports.Scenario) {
+	ranBusy := func(s *summary.Scenario) { s.Machine = "the machine was late" }
+	missedLimit := func(s *summary.Scenario) {
 		finds(verify.Invalid, untouchedStayFast)(s)
 		s.Findings[0].Limit = true
 	}
-	type changes = []func(*reports.Scenario)
+	type changes = []func(*summary.Scenario)
 	for name, c := range map[string]struct {
 		replay changes // of AC7's variant
 		want   []string
@@ -307,22 +308,22 @@ func TestAC8NeedsBothKindsOfOutage(t *testing.T) {
 	t.Parallel()
 	ac8, err := ChooseCriteria(Criteria(), []string{"AC8"})
 	require.NoError(t, err)
-	passed := func(name string, checks []string) reports.Scenario {
-		s := reports.Scenario{Name: name, Policy: "at-least-once", Verdict: verify.Pass, RetryDelays: realDelays()}
+	passed := func(name string, checks []string) summary.Scenario {
+		s := summary.Scenario{Name: name, Policy: "at-least-once", Verdict: verify.Pass, RetryDelays: realDelays()}
 		for _, check := range checks {
-			s.Invariants = append(s.Invariants, reports.Checked{Name: check, Looked: 1})
+			s.Invariants = append(s.Invariants, verify.Checked{Name: check, Looked: 1})
 		}
 		return s
 	}
-	decide := func(format int, all ...reports.Scenario) verify.Verdict {
-		return DecideGate(reports.Summary{Format: format, Scenarios: all}, ac8, func(string) string { return "" }).Verdict
+	decide := func(format int, all ...summary.Scenario) verify.Verdict {
+		return DecideGate(summary.Run{Format: format, Scenarios: all}, ac8, func(string) string { return "" }).Verdict
 	}
 	rejects, refuses := passed(ac8[0].Scenario, ac8[0].By), passed(refusedName, ac8[0].AlsoBy)
-	require.Equal(t, verify.Pass, decide(reports.Format, rejects, refuses))
-	require.Equal(t, verify.Invalid, decide(reports.Format, rejects))
+	require.Equal(t, verify.Pass, decide(summary.Format, rejects, refuses))
+	require.Equal(t, verify.Invalid, decide(summary.Format, rejects))
 	require.Equal(t, verify.Pass, decide(0, rejects), "the gate of an earlier release keeps its verdict")
 	refuses.Verdict, refuses.Findings = verify.Fail, []verify.Finding{{Invariant: idleWhileRefused, Verdict: verify.Fail}}
-	require.Equal(t, verify.Fail, decide(reports.Format, rejects, refuses))
+	require.Equal(t, verify.Fail, decide(summary.Format, rejects, refuses))
 }
 
 func TestAGateSavedWithoutTheFailureScenariosKeepsItsVerdict(t *testing.T) {
@@ -333,9 +334,9 @@ func TestAGateSavedWithoutTheFailureScenariosKeepsItsVerdict(t *testing.T) {
 	require.Equal(t, []string{
 		"cancel-races/at-least-once", "malformed-events/at-least-once", "expired-lease/at-least-once", "queue-leader-lost/at-least-once",
 	}, variants)
-	sum.Scenarios = slices.DeleteFunc(sum.Scenarios, func(s reports.Scenario) bool { return slices.Contains(variants, s.Name+"/"+s.Policy) })
+	sum.Scenarios = slices.DeleteFunc(sum.Scenarios, func(s summary.Scenario) bool { return slices.Contains(variants, s.Name+"/"+s.Policy) })
 	earlier := DecideGate(sum, Criteria()[:9], again)
-	for saved, want := range map[*reports.Gate]verify.Verdict{&earlier: verify.Pass, &today: verify.Invalid} {
+	for saved, want := range map[*summary.Gate]verify.Verdict{&earlier: verify.Pass, &today: verify.Invalid} {
 		sum.Gate = saved
 		second, err := decideGateAgain(sum)
 		require.NoError(t, err)
@@ -363,8 +364,8 @@ func TestAPassAtTheSecondTrySaysSoWithTheFirstReason(t *testing.T) {
 	t.Parallel()
 	for id, variant := range map[string]string{"AC3": "kill-mid-send/at-most-once", faultsID: "expired-lease/at-least-once"} {
 		sum := passedGate(t)
-		editVariant(&sum, variant, func(s *reports.Scenario) {
-			s.First = &reports.Scenario{}
+		editVariant(&sum, variant, func(s *summary.Scenario) {
+			s.First = &summary.Scenario{}
 			finds(verify.Invalid, noHang)(s.First)
 		})
 		g := DecideGate(sum, Criteria(), again)
@@ -376,7 +377,7 @@ func TestAPassAtTheSecondTrySaysSoWithTheFirstReason(t *testing.T) {
 func TestABusyVariantThatPassedExcusesNoOther(t *testing.T) {
 	t.Parallel()
 	sum := passedGate(t)
-	editVariant(&sum, "cancel-races", func(s *reports.Scenario) { s.Machine = "the machine was full" })
+	editVariant(&sum, "cancel-races", func(s *summary.Scenario) { s.Machine = "the machine was full" })
 	editVariant(&sum, "queue-leader-lost", finds(verify.Invalid, "assurance"))
 	require.Empty(t, DecideGate(sum, Criteria(), again).Busy)
 }

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // Runner runs the variants. A variantRun takes each one through its phases. Variants run in
@@ -47,10 +47,10 @@ type Runner struct {
 	Room func(context.Context) bool
 	// Earlier is the summary to go on from. The variants that it has finished are not
 	// run again.
-	Earlier reports.Summary
+	Earlier summary.Run
 	// Save is given the summary so far, at first and each time a variant has ended.
 	// May be nil.
-	Save func(reports.Summary)
+	Save func(summary.Run)
 	// Again writes the command line that runs these variants ("kill-mid-send/at-most-once") again
 	// with the same seed; no variants means all that were chosen.
 	Again func(variants ...string) string
@@ -63,7 +63,7 @@ type Watcher interface {
 	Begin(i, n int, s Scenario, v Variant)
 	// Status comes a few times per second.
 	Status(Status)
-	Done(reports.Scenario)
+	Done(summary.Scenario)
 }
 
 // Status is a moment of a variant.
@@ -78,18 +78,18 @@ type Status struct {
 
 // Run takes every variant through its phases and returns the summary. It returns an error only
 // if ctx ended. A variant's own errors are in its verdict.
-func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, error) {
+func (r *Runner) Run(ctx context.Context, chosen []Scenario) (summary.Run, error) {
 	began := r.Began
 	if began == 0 {
 		began = r.Clock()
 	}
 	r.Watch = &oneAtATime{Watcher: r.Watch}
 	places := placesOf(chosen)
-	results := make([]*reports.Scenario, len(places))
-	sum := func() reports.Summary {
+	results := make([]*summary.Scenario, len(places))
+	sum := func() summary.Run {
 		s := summarize(r.Earlier, results)
 		s.Seed, s.RunID, s.Versions, s.Command = r.Seed, filepath.Base(r.Dir), r.Launcher.Versions(), r.Again()
-		s.Format = reports.Format
+		s.Format = summary.Format
 		s.Seconds += seconds(r.Clock() - began)
 		return s
 	}
@@ -99,7 +99,7 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, e
 		}
 	}
 	var mu sync.Mutex // guards results
-	ended := func(p place, result reports.Scenario) {
+	ended := func(p place, result summary.Scenario) {
 		mu.Lock()
 		defer mu.Unlock()
 		results[p.i] = &result
@@ -154,7 +154,7 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (reports.Summary, e
 
 // summarize puts the results into a summary, in their order and with the worst verdict. A nil
 // result is a variant that was not started: the run is undecided.
-func summarize(sum reports.Summary, results []*reports.Scenario) reports.Summary {
+func summarize(sum summary.Run, results []*summary.Scenario) summary.Run {
 	sum.Verdict, sum.Left, sum.Scenarios = sum.Search.Worse(verify.Pass), 0, nil
 	for _, result := range results {
 		if result == nil {
@@ -244,7 +244,7 @@ type place struct {
 	i        int
 	scenario Scenario
 	variant  Variant
-	first    *reports.Scenario // its run beside others, if it runs again alone
+	first    *summary.Scenario // its run beside others, if it runs again alone
 }
 
 func placesOf(chosen []Scenario) (places []place) {
@@ -274,7 +274,7 @@ func (o *oneAtATime) Status(s Status) {
 	o.Watcher.Status(s)
 }
 
-func (o *oneAtATime) Done(r reports.Scenario) {
+func (o *oneAtATime) Done(r summary.Scenario) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.Watcher.Done(r)
@@ -302,7 +302,7 @@ func (r *Runner) CheckDisabledFaults(chosen []Scenario) error {
 
 // runVariant runs and evaluates one variant. It never panics: an error of the harness is the
 // verdict harness-error.
-func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, c cues) reports.Scenario {
+func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, c cues) summary.Scenario {
 	began := r.Clock()
 	x := &variantRun{
 		runner: r, scenario: s.of(v, r.Seed), variant: v, clock: r.Clock,
@@ -315,7 +315,7 @@ func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, c cues) 
 }
 
 // name completes a variant's result with what the runner knows of it.
-func (r *Runner) name(x *variantRun, began int64, result reports.Scenario) reports.Scenario {
+func (r *Runner) name(x *variantRun, began int64, result summary.Scenario) summary.Scenario {
 	s, v := x.scenario, x.variant
 	result.Name, result.Title, result.Policy = s.Name, s.Title, v.Name()
 	if result.Guarantee == "" {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // firstRunSuffix ends the name of the folder of a run that was repeated alone.
@@ -36,7 +36,7 @@ func (c *company) enter() (leave func() (shared bool)) {
 
 // mayBeCrowded reports whether other variants may be the reason why a result has no verdict. A
 // failure stands, and so does an error of the harness that is no timeout.
-func mayBeCrowded(result reports.Scenario) bool {
+func mayBeCrowded(result summary.Scenario) bool {
 	switch result.Verdict {
 	case verify.Invalid, verify.Undecided:
 		return !wasInterrupted(result)
@@ -48,12 +48,12 @@ func mayBeCrowded(result reports.Scenario) bool {
 }
 
 // setAside moves the evidence of a variant that will run again, and returns the result that stands until then.
-func (r *Runner) setAside(first reports.Scenario) (reports.Scenario, error) {
+func (r *Runner) setAside(first summary.Scenario) (summary.Scenario, error) {
 	if err := os.Rename(filepath.Join(r.Dir, first.Dir), filepath.Join(r.Dir, first.Dir+firstRunSuffix)); err != nil {
 		return first, fmt.Errorf("keeping the evidence of the first run: %w", err)
 	}
 	first.Dir += firstRunSuffix
-	return reports.Scenario{
+	return summary.Scenario{
 		Name: first.Name, Title: first.Title, Policy: first.Policy, Seed: first.Seed, Command: first.Command,
 		Verdict: verify.Undecided, First: &first,
 		Findings: []verify.Finding{{Invariant: "harness", Verdict: verify.Undecided, Text: "it has no verdict alongside other variants, and has not run alone yet"}},

@@ -11,6 +11,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
@@ -62,7 +63,7 @@ func TestAVariantWithoutAVerdictRunsAgainAlone(t *testing.T) {
 			require.NoError(t, reports.Write(dir, sum))
 			again, err := EvaluateAgain(dir)
 			require.NoError(t, err)
-			for _, sum := range []reports.Summary{sum, again} {
+			for _, sum := range []summary.Run{sum, again} {
 				require.Equal(t, runs[len(runs)-1], sum.Verdict, "%v", sum.Scenarios)
 				require.Len(t, sum.Scenarios, 2)
 				if first := sum.Scenarios[0].First; len(runs) == 1 {
@@ -84,14 +85,14 @@ func TestAVariantThatRanAloneIsNotRepeated(t *testing.T) {
 
 func TestOnlyATimeoutOfTheHarnessMayComeFromOtherVariants(t *testing.T) {
 	for err, want := range map[error]bool{context.DeadlineExceeded: true, errors.New("no such table"): false} {
-		require.Equal(t, want, mayBeCrowded(reports.Scenario{Verdict: verify.HarnessError, Findings: []verify.Finding{harnessError(err)}}), err)
+		require.Equal(t, want, mayBeCrowded(summary.Scenario{Verdict: verify.HarnessError, Findings: []verify.Finding{harnessError(err)}}), err)
 	}
 }
 
 func TestARunThatEndsBeforeTheRepeatIsResumed(t *testing.T) {
 	dir := t.TempDir()
-	var saved []reports.Summary
-	runAll(t, dir, func(r *Runner) { r.Save = func(s reports.Summary) { saved = append(saved, s) } }, finding(verify.Invalid, verify.Pass), named("other", 200))
+	var saved []summary.Run
+	runAll(t, dir, func(r *Runner) { r.Save = func(s summary.Run) { saved = append(saved, s) } }, finding(verify.Invalid, verify.Pass), named("other", 200))
 	before := saved[len(saved)-2]
 	require.Equal(t, verify.Undecided, before.Verdict)
 	require.Equal(t, 1, before.Left)
@@ -117,7 +118,7 @@ func TestTheEvidenceOfTheFirstRunIsEvaluatedAgainToo(t *testing.T) {
 func TestTheSearchIsPartOfTheVerdict(t *testing.T) {
 	for _, v := range []verify.Verdict{verify.Pass, verify.Undecided, verify.Fail} {
 		dir := t.TempDir()
-		sum, _ := runAll(t, dir, func(r *Runner) { r.Earlier.Search = &reports.Search{Verdict: v} }, named("only", 20))
+		sum, _ := runAll(t, dir, func(r *Runner) { r.Earlier.Search = &summary.Search{Verdict: v} }, named("only", 20))
 		require.Equal(t, v, sum.Verdict)
 		require.NoError(t, reports.Write(dir, sum))
 		again, err := EvaluateAgain(dir)

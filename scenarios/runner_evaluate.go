@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // CheckTable returns the checks that a scenario can name beside those of package verify. found holds
@@ -38,20 +38,20 @@ func (ev Evaluator) checkers(found *runnerFindings) []verify.Checker {
 // evaluate evaluates the evidence in a variant's folder by the checks that its history
 // names, and adds what the runner itself found. It needs no running system, so it gives
 // the same answer a year later.
-func (ev Evaluator) evaluate(dir string) (reports.Scenario, error) {
+func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 	h, loadErr := evidence.Load(filepath.Join(dir, evidence.FileName))
 	found, foundErr := loadRunnerFindings(dir)
 	history, historyErr := fingerprint(filepath.Join(dir, evidence.FileName))
 	runner, runnerErr := fingerprint(filepath.Join(dir, runnerFile))
 	if err := cmp.Or(loadErr, foundErr, historyErr, runnerErr); err != nil {
-		return reports.Scenario{}, err
+		return summary.Scenario{}, err
 	}
 	e := verify.NewEvidence(h, verify.ColumnsOf(h))
 	checked := verify.Result{Verdict: verify.Invalid}
 	if !found.NeverReady {
 		checked = e.Evaluate(ev.checkers(&found)...)
 	}
-	result := reports.Scenario{
+	result := summary.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
 		Outcomes: checked.Outcomes, Marketing: checked.Marketing, PostfixLog: found.postfixLog, Overtaken: found.overtaken,
@@ -82,7 +82,7 @@ func (ev Evaluator) evaluate(dir string) (reports.Scenario, error) {
 	if v, why := verify.MissedLimit(h, h.Start, h.End); v != verify.Fail {
 		tooSlow(&result, why)
 	}
-	reports.FromHistory(h, &result)
+	summary.FromHistory(h, &result)
 	result.Seconds = seconds(h.End - h.Start)
 	if exists(filepath.Join(dir, ScheduleFile)) {
 		result.Schedule = ScheduleFile
@@ -102,7 +102,7 @@ func (ev Evaluator) evaluate(dir string) (reports.Scenario, error) {
 
 // tooSlow notes why the machine cannot decide a time limit. A system that was still busy at the
 // end has then shown nothing.
-func tooSlow(result *reports.Scenario, why string) {
+func tooSlow(result *summary.Scenario, why string) {
 	if result.Machine = strings.TrimPrefix(why, "; "); result.Verdict != verify.Undecided {
 		return
 	}
@@ -121,7 +121,7 @@ func severity(v verify.Verdict) int {
 }
 
 // EvaluateRun replaces the results in the summary of a finished run with those that its evidence gives.
-func (ev Evaluator) EvaluateRun(dir string, sum *reports.Summary) error {
+func (ev Evaluator) EvaluateRun(dir string, sum *summary.Run) error {
 	before := sum.Scenarios
 	unlisted, err := ev.unlistedVariants(dir, before)
 	if err != nil {
@@ -149,18 +149,18 @@ func (ev Evaluator) EvaluateRun(dir string, sum *reports.Summary) error {
 
 // unlistedVariants returns the folders that hold a history and are not in the summary: somebody
 // may have removed a variant that failed.
-func (ev Evaluator) unlistedVariants(dir string, listed []reports.Scenario) ([]reports.Scenario, error) {
+func (ev Evaluator) unlistedVariants(dir string, listed []summary.Scenario) ([]summary.Scenario, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("the run's folder: %w", err)
 	}
-	var unlisted []reports.Scenario
+	var unlisted []summary.Scenario
 	for _, e := range entries {
 		if !e.IsDir() || !exists(filepath.Join(dir, e.Name(), evidence.FileName)) ||
-			slices.ContainsFunc(listed, func(s reports.Scenario) bool { return s.Dir == e.Name() || s.First != nil && s.First.Dir == e.Name() }) {
+			slices.ContainsFunc(listed, func(s summary.Scenario) bool { return s.Dir == e.Name() || s.First != nil && s.First.Dir == e.Name() }) {
 			continue
 		}
-		result := ev.evaluateVariantAgain(dir, reports.Scenario{Name: e.Name(), Dir: e.Name(), Verdict: verify.HarnessError})
+		result := ev.evaluateVariantAgain(dir, summary.Scenario{Name: e.Name(), Dir: e.Name(), Verdict: verify.HarnessError})
 		noEvidence(&result, "the folder %s holds a history that the run's summary does not list", e.Name())
 		unlisted = append(unlisted, result)
 	}
@@ -171,7 +171,7 @@ func (ev Evaluator) unlistedVariants(dir string, listed []reports.Scenario) ([]r
 // its verdict only if the harness failed before there was evidence. A history or a list of the
 // runner's findings that has changed since the run is a harness error: lines can be removed so
 // that nothing contradicts itself.
-func (ev Evaluator) evaluateVariantAgain(dir string, old reports.Scenario) reports.Scenario {
+func (ev Evaluator) evaluateVariantAgain(dir string, old summary.Scenario) summary.Scenario {
 	result := ev.evaluateFolderAgain(dir, old)
 	if old.First == nil {
 		return result
@@ -183,7 +183,7 @@ func (ev Evaluator) evaluateVariantAgain(dir string, old reports.Scenario) repor
 	return result
 }
 
-func (ev Evaluator) evaluateFolderAgain(dir string, old reports.Scenario) reports.Scenario {
+func (ev Evaluator) evaluateFolderAgain(dir string, old summary.Scenario) summary.Scenario {
 	variant := filepath.Join(dir, old.Dir)
 	if old.Dir == "" || !exists(filepath.Join(variant, evidence.FileName)) {
 		if old.Verdict != verify.HarnessError && !ev.wasSkipped(old, variant) {
@@ -204,7 +204,7 @@ func (ev Evaluator) evaluateFolderAgain(dir string, old reports.Scenario) report
 
 // sameAsThen adds a finding if a file's SHA-256 differs from the summary's. It returns the
 // summary's value, so that the next evaluation finds the change too.
-func sameAsThen(variant *reports.Scenario, file, now, then string) string {
+func sameAsThen(variant *summary.Scenario, file, now, then string) string {
 	switch {
 	case then == "":
 		noEvidence(variant, "the run's summary has no SHA-256 of the %s, so nothing shows that it is unchanged", file)
@@ -215,7 +215,7 @@ func sameAsThen(variant *reports.Scenario, file, now, then string) string {
 }
 
 // noEvidence adds the finding that a variant's evidence cannot be relied upon.
-func noEvidence(sc *reports.Scenario, format string, args ...any) {
+func noEvidence(sc *summary.Scenario, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	sc.Verdict = verify.Worse(sc.Verdict, verify.HarnessError)
 	if slices.ContainsFunc(sc.Findings, func(f verify.Finding) bool { return f.Text == text }) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // Parameters of the history that only this package reads.
@@ -30,7 +30,7 @@ const runnerFile = "runner.json"
 // with the evidence, so a later evaluation gives the same verdict.
 type runnerFindings struct {
 	Findings []verify.Finding      `json:"findings,omitempty"`
-	Measured []reports.Measurement `json:"measured,omitempty"`
+	Measured []summary.Measurement `json:"measured,omitempty"`
 	// Missed are time limits that were missed while the system ran. Their verdict
 	// depends on the machine, so it is found once the history is whole.
 	Missed []missedLimit `json:"missed_limits,omitempty"`
@@ -43,10 +43,10 @@ type runnerFindings struct {
 	// Warnings name the faults of a schedule whose state never came.
 	Warnings []string `json:"warnings,omitempty"`
 
-	headline   string              // see [reports.Scenario.Headline]; a check sets it
-	p95        *reports.TicketP95  // a check sets it too
-	postfixLog *reports.PostfixLog // and this
-	overtaken  int                 // and [reports.Scenario.Overtaken]
+	headline   string              // see [summary.Scenario.Headline]; a check sets it
+	p95        *summary.TicketP95  // a check sets it too
+	postfixLog *summary.PostfixLog // and this
+	overtaken  int                 // and [summary.Scenario.Overtaken]
 }
 
 // missedLimit is a time limit that ran from From and was still missed at To.
@@ -91,7 +91,7 @@ func (o *runnerFindings) withVerdicts(e *verify.Evidence) []verify.Finding {
 }
 
 func (o *runnerFindings) measure(name string, value float64, unit, note string) {
-	o.Measured = append(o.Measured, reports.Measurement{Name: name, Value: value, Unit: unit, Note: note})
+	o.Measured = append(o.Measured, summary.Measurement{Name: name, Value: value, Unit: unit, Note: note})
 }
 
 func (o *runnerFindings) save(dir string) error {

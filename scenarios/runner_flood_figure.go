@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // floodFigure measures the tickets that were confirmed while the campaign waited, those that a fault
 // touched included. It returns nil for a run without such tickets.
-func floodFigure(e *verify.Evidence) *reports.Flood {
+func floodFigure(e *verify.Evidence) *summary.Flood {
 	asked, stopped := floodOps(e.History)
 	if asked == nil || stopped == nil {
 		return nil
@@ -26,7 +26,7 @@ func floodFigure(e *verify.Evidence) *reports.Flood {
 	if latency.N == 0 {
 		return nil
 	}
-	return &reports.Flood{Waiting: leastWaiting(e, asked.Return, stopped.Call), Tickets: latency}
+	return &summary.Flood{Waiting: leastWaiting(e, asked.Return, stopped.Call), Tickets: latency}
 }
 
 // floodOps returns the acknowledged calls for the campaign as one, and the acknowledged stop.

@@ -17,10 +17,10 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
+	"mailproof/harness/summary"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
-	"mailproof/reports"
 )
 
 const (
@@ -68,7 +68,7 @@ type variantRun struct {
 }
 
 // run takes the variant through its phases, saves the evidence, and evaluates it.
-func (x *variantRun) run(ctx context.Context) reports.Scenario {
+func (x *variantRun) run(ctx context.Context) summary.Scenario {
 	if err := x.open(ctx); err != nil {
 		return x.notStarted(ctx, fmt.Errorf("start: %w", err))
 	}
@@ -93,7 +93,7 @@ func (x *variantRun) run(ctx context.Context) reports.Scenario {
 }
 
 // notStarted is the result of a variant whose environment could not be opened.
-func (x *variantRun) notStarted(ctx context.Context, err error) reports.Scenario {
+func (x *variantRun) notStarted(ctx context.Context, err error) summary.Scenario {
 	if ctx.Err() != nil || overdue.In(err) == nil {
 		return x.broken(ctx, err)
 	}
@@ -102,7 +102,7 @@ func (x *variantRun) notStarted(ctx context.Context, err error) reports.Scenario
 	return x.evaluate(ctx)
 }
 
-func (x *variantRun) evaluate(ctx context.Context) reports.Scenario {
+func (x *variantRun) evaluate(ctx context.Context) summary.Scenario {
 	if err := x.findings.save(x.dir); err != nil {
 		return x.broken(ctx, err)
 	}
@@ -190,7 +190,7 @@ func (x *variantRun) meta() *evidence.Meta {
 		MaxAttempts: s.System.MaxAttempts, RetryDelays: s.System.RetryDelays, Lease: s.System.Lease,
 		Minimums: minimums, Invariants: s.Checks,
 		Params: map[string]string{
-			verify.ParamFormat:          strconv.Itoa(reports.Format),
+			verify.ParamFormat:          strconv.Itoa(summary.Format),
 			paramTitle:                  s.Title,
 			paramVariant:                x.variant.Name(),
 			evidence.ParamArrivals:      strconv.Itoa(x.arrivals),
@@ -510,17 +510,17 @@ func (x *variantRun) noteError(err error) {
 }
 
 // broken is the result of a variant that could not be run or evaluated.
-func (x *variantRun) broken(ctx context.Context, err error) reports.Scenario {
+func (x *variantRun) broken(ctx context.Context, err error) summary.Scenario {
 	if ctx.Err() != nil {
 		return x.interrupted()
 	}
-	return reports.Scenario{Verdict: verify.HarnessError, Findings: append(x.findings.Findings, harnessError(err))}
+	return summary.Scenario{Verdict: verify.HarnessError, Findings: append(x.findings.Findings, harnessError(err))}
 }
 
 // interrupted is the result of a variant that the user cut short: what it left is
 // not whole, and is not evaluated.
-func (x *variantRun) interrupted() reports.Scenario {
-	return reports.Scenario{Verdict: verify.Undecided, Findings: []verify.Finding{{
+func (x *variantRun) interrupted() summary.Scenario {
+	return summary.Scenario{Verdict: verify.Undecided, Findings: []verify.Finding{{
 		Invariant: "harness", Verdict: verify.Undecided, Text: "the run was interrupted before it could be evaluated",
 	}}}
 }

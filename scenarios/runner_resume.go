@@ -6,15 +6,15 @@ import (
 	"os"
 	"path/filepath"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // Resume reads what an interrupted run has left in its folder. Finished variants are
 // evaluated again from their evidence; what the others left is removed, so that they
 // can be run anew.
-func (ev Evaluator) Resume(dir string, chosen []Scenario) (reports.Summary, error) {
-	earlier, err := reports.Read(dir)
+func (ev Evaluator) Resume(dir string, chosen []Scenario) (summary.Run, error) {
+	earlier, err := summary.Read(dir)
 	if err != nil {
 		return earlier, err
 	}
@@ -36,17 +36,17 @@ func (ev Evaluator) Resume(dir string, chosen []Scenario) (reports.Summary, erro
 }
 
 // finished returns the variant's result if an earlier part of the run has one.
-func finished(earlier reports.Summary, p place) (reports.Scenario, bool) {
+func finished(earlier summary.Run, p place) (summary.Scenario, bool) {
 	for _, result := range earlier.Scenarios {
 		if result.Name == p.scenario.Name && result.Policy == p.variant.Name() && !wasInterrupted(result) {
 			return result, true
 		}
 	}
-	return reports.Scenario{}, false
+	return summary.Scenario{}, false
 }
 
 // wasInterrupted reports that a variant has a result and was not evaluated, because the
 // run was interrupted.
-func wasInterrupted(result reports.Scenario) bool {
+func wasInterrupted(result summary.Scenario) bool {
 	return result.Verdict == verify.Undecided && result.Evidence == ""
 }

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // unavailable returns why the variant cannot run here, or nil.
@@ -23,15 +23,15 @@ func (x *variantRun) unavailable(ctx context.Context) error {
 	return nil // the run reports the interrupt
 }
 
-func skipped(why error) reports.Scenario {
-	return reports.Scenario{Verdict: verify.SkippedRun, Findings: []verify.Finding{{
+func skipped(why error) summary.Scenario {
+	return summary.Scenario{Verdict: verify.SkippedRun, Findings: []verify.Finding{{
 		Invariant: "harness", Verdict: verify.SkippedRun, Text: why.Error(),
 	}}}
 }
 
 // wasSkipped reports whether a variant was never started, so that it has no folder. Only a scenario
 // that can be unavailable is believed.
-func (ev Evaluator) wasSkipped(result reports.Scenario, folder string) bool {
+func (ev Evaluator) wasSkipped(result summary.Scenario, folder string) bool {
 	mayBeSkipped := func(s Scenario) bool {
 		return s.Name == result.Name && (s.Unavailable != nil || s.NeedsProcesses != "")
 	}

@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
+	"mailproof/harness/summary"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
@@ -236,7 +237,7 @@ type quietWatcher struct{}
 
 func (quietWatcher) Begin(int, int, Scenario, Variant) {}
 func (quietWatcher) Status(Status)                     {}
-func (quietWatcher) Done(reports.Scenario)             {}
+func (quietWatcher) Done(summary.Scenario)             {}
 
 // small is a scenario that takes seconds of the fake clock.
 func small(fs ...faults.Fault) Scenario {
@@ -251,7 +252,7 @@ func small(fs ...faults.Fault) Scenario {
 }
 
 // inBubble runs the scenario on a fake clock. change may alter the runner.
-func inBubble(t *testing.T, launcher *fakeLauncher, s Scenario, change func(*Runner)) (sum reports.Summary, dir string) {
+func inBubble(t *testing.T, launcher *fakeLauncher, s Scenario, change func(*Runner)) (sum summary.Run, dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -277,13 +278,13 @@ func loadVariant(t *testing.T, dir string) *evidence.History {
 	return h
 }
 
-func only(t *testing.T, sum reports.Summary) reports.Scenario {
+func only(t *testing.T, sum summary.Run) summary.Scenario {
 	t.Helper()
 	require.Len(t, sum.Scenarios, 1)
 	return sum.Scenarios[0]
 }
 
-func findings(sc reports.Scenario, v verify.Verdict) []string {
+func findings(sc summary.Scenario, v verify.Verdict) []string {
 	var all []string
 	for _, f := range sc.Findings {
 		if f.Verdict == v {
@@ -516,10 +517,10 @@ func TestJudgingAgainGivesTheSameVerdict(t *testing.T) {
 }
 
 // editSummary changes the summary of the run that a history belongs to.
-func editSummary(change func(*reports.Summary)) func(t *testing.T, history string) {
+func editSummary(change func(*summary.Run)) func(t *testing.T, history string) {
 	return func(t *testing.T, history string) {
 		dir := filepath.Dir(filepath.Dir(history))
-		sum, err := reports.Read(dir)
+		sum, err := summary.Read(dir)
 		require.NoError(t, err)
 		change(&sum)
 		require.NoError(t, reports.Write(dir, sum))
@@ -547,11 +548,11 @@ func TestJudgingAgainIsNotGreenOnOtherEvidence(t *testing.T) {
 		"runner's findings taken out": func(t *testing.T, path string) {
 			require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(path), "runner.json"), []byte("{}\n"), 0o600))
 		},
-		"summary without its checksums":         editSummary(func(s *reports.Summary) { s.Scenarios[0].Evidence, s.Scenarios[0].Runner = "", "" }),
-		"summary without the runner's checksum": editSummary(func(s *reports.Summary) { s.Scenarios[0].Runner = "" }),
-		"variant taken out of the summary":      editSummary(func(s *reports.Summary) { s.Scenarios = nil }),
+		"summary without its checksums":         editSummary(func(s *summary.Run) { s.Scenarios[0].Evidence, s.Scenarios[0].Runner = "", "" }),
+		"summary without the runner's checksum": editSummary(func(s *summary.Run) { s.Scenarios[0].Runner = "" }),
+		"variant taken out of the summary":      editSummary(func(s *summary.Run) { s.Scenarios = nil }),
 		"variant called skipped": func(t *testing.T, path string) {
-			editSummary(func(s *reports.Summary) { s.Scenarios[0].Verdict = verify.SkippedRun })(t, path)
+			editSummary(func(s *summary.Run) { s.Scenarios[0].Verdict = verify.SkippedRun })(t, path)
 			require.NoError(t, os.RemoveAll(filepath.Dir(path)))
 		},
 		"runner's findings gone": func(t *testing.T, path string) { // as an interrupted run leaves it
@@ -606,7 +607,7 @@ func (b *beginnings) end(name string) {
 }
 
 // runAll runs the scenarios on a fake clock, two side by side.
-func runAll(t *testing.T, dir string, change func(*Runner), chosen ...Scenario) (sum reports.Summary, seen *beginnings) {
+func runAll(t *testing.T, dir string, change func(*Runner), chosen ...Scenario) (sum summary.Run, seen *beginnings) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -662,10 +663,10 @@ func TestAResumedRunKeepsWhatWasFinishedAndRunsTheRest(t *testing.T) {
 	dir := t.TempDir()
 	chosen := []Scenario{named("first", 20), named("second", 20), named("third", 20)}
 	// The run is killed when its first variant has ended: what was saved last counts.
-	var saved []reports.Summary
+	var saved []summary.Run
 	whole, _ := runAll(t, dir, func(r *Runner) {
 		r.Parallel = 1
-		r.Save = func(s reports.Summary) { saved = append(saved, s) }
+		r.Save = func(s summary.Run) { saved = append(saved, s) }
 	}, chosen...)
 	require.Equal(t, []int{3, 2, 1, 0}, []int{saved[0].Left, saved[1].Left, saved[2].Left, saved[3].Left})
 	require.Equal(t, verify.Undecided, saved[1].Verdict)
@@ -686,8 +687,8 @@ func TestAResumedRunKeepsWhatWasFinishedAndRunsTheRest(t *testing.T) {
 func TestAResumedRunDoesNotKeepAVerdictWithoutItsEvidence(t *testing.T) {
 	dir := t.TempDir()
 	chosen := []Scenario{named("first", 20), named("second", 20)}
-	var saved []reports.Summary
-	runAll(t, dir, func(r *Runner) { r.Save = func(s reports.Summary) { saved = append(saved, s) } }, chosen...)
+	var saved []summary.Run
+	runAll(t, dir, func(r *Runner) { r.Save = func(s summary.Run) { saved = append(saved, s) } }, chosen...)
 	require.NoError(t, reports.Write(dir, saved[1]))
 	require.NoError(t, os.Remove(filepath.Join(dir, saved[1].Scenarios[0].Dir, evidence.FileName)))
 	earlier, err := Evaluator{}.Resume(dir, chosen)

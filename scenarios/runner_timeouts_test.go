@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
+	"mailproof/harness/summary"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
@@ -119,7 +120,7 @@ func requireHang(t *testing.T, launcher *fakeLauncher, s Scenario, want verify.V
 	require.NoError(t, reports.Write(dir, sum))
 	saved, err := EvaluateAgain(dir)
 	require.NoError(t, err)
-	for _, result := range []reports.Scenario{only(t, sum), only(t, saved)} {
+	for _, result := range []summary.Scenario{only(t, sum), only(t, saved)} {
 		require.Equal(t, want, result.Verdict, "%v", result.Findings)
 		require.Equal(t, noHang, result.Findings[0].Invariant)
 		require.Contains(t, result.Findings[0].Text, text)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/summary"
 	"mailproof/reports"
 )
 
@@ -42,10 +43,10 @@ func TestOnlyTheUsersFolderSaysWhichTemplatesAreTheirs(t *testing.T) {
 
 func TestTheResultSaysThatTheUsersWordingWasNotCompared(t *testing.T) {
 	t.Parallel()
-	sum := reports.Summary{Scenarios: []reports.Scenario{{}, {}}}
-	require.Empty(t, sum.UserTemplatesNote())
+	sum := summary.Run{Scenarios: []summary.Scenario{{}, {}}}
+	require.Empty(t, reports.UserTemplatesNote(sum))
 	sum.Scenarios[0].UserTemplates = []string{"refund"}
 	sum.Scenarios[1].UserTemplates = []string{"offer", "refund"}
-	require.Contains(t, sum.UserTemplatesNote(), "Your templates: offer, refund.")
-	require.Contains(t, sum.Conclusion(), sum.UserTemplatesNote())
+	require.Contains(t, reports.UserTemplatesNote(sum), "Your templates: offer, refund.")
+	require.Contains(t, reports.Conclusion(sum), reports.UserTemplatesNote(sum))
 }

@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // evaluateFirstRelease evaluates a run of the first release again. Its histories name only the
 // checks of package verify. Each scenario had further checks in its code, which depend on that
 // release's faults and sizes: what they found is quoted from the summary.
-func evaluateFirstRelease(dir string, saved reports.Summary) (sum reports.Summary, err error) {
+func evaluateFirstRelease(dir string, saved summary.Run) (sum summary.Run, err error) {
 	sum = saved
 	if err := NewEvaluator().EvaluateRun(dir, &sum); err != nil {
 		return sum, err
@@ -31,7 +31,7 @@ func evaluateFirstRelease(dir string, saved reports.Summary) (sum reports.Summar
 
 // stayUndecided keeps the verdict of a variant whose emails still waited at the end. Today they
 // count as lost unless the machine was too slow, and the first release did not record the machine.
-func stayUndecided(now *reports.Scenario, then reports.Scenario) {
+func stayUndecided(now *summary.Scenario, then summary.Scenario) {
 	if then.Verdict != verify.Undecided || now.Verdict != verify.Fail {
 		return
 	}
@@ -54,7 +54,7 @@ func stillPending(o *verify.Outcomes, lostThen int) {
 }
 
 // quoteOwnChecks adds to now what only the scenario's own checks had found and measured.
-func quoteOwnChecks(now *reports.Scenario, then reports.Scenario) {
+func quoteOwnChecks(now *summary.Scenario, then summary.Scenario) {
 	general := func(name string) bool { return slices.Contains(verify.Names(), evidence.NameToday(name)) }
 	for _, c := range then.Invariants {
 		if !general(c.Name) && !slices.Contains(now.Invariants, c) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // firstCriterion is what decided a criterion in the first release: the variants of one scenario,
@@ -31,9 +31,9 @@ var firstCriteria = map[string]firstCriterion{
 
 // firstGate returns the decision of a gate of the first release, or nil if the run was no gate.
 // It is quoted from gate.json, but no criterion is better than its variants in sum.
-func firstGate(dir string, sum reports.Summary) (*reports.Gate, error) {
+func firstGate(dir string, sum summary.Run) (*summary.Gate, error) {
 	asked := askedCriteria(sum.Command)
-	g, err := reports.ReadFirstGate(dir)
+	g, err := summary.ReadFirstGate(dir)
 	switch {
 	case err != nil, g == nil && asked == nil:
 		return nil, err
@@ -41,7 +41,7 @@ func firstGate(dir string, sum reports.Summary) (*reports.Gate, error) {
 		return nil, fmt.Errorf("%s: gate.json is missing, and only it holds the decision of this gate (%q)", dir, sum.Command)
 	}
 	for _, id := range asked {
-		if !slices.ContainsFunc(g.Criteria, func(c reports.Criterion) bool { return strings.EqualFold(c.ID, id) }) {
+		if !slices.ContainsFunc(g.Criteria, func(c summary.Criterion) bool { return strings.EqualFold(c.ID, id) }) {
 			return nil, fmt.Errorf("%s: gate.json lacks the criterion %q of this gate (%q)", dir, id, sum.Command)
 		}
 	}
@@ -67,7 +67,7 @@ func askedCriteria(command string) []string {
 }
 
 // bound makes c as bad as the worst of its variants.
-func (first firstCriterion) bound(c *reports.Criterion, variants []reports.Scenario) {
+func (first firstCriterion) bound(c *summary.Criterion, variants []summary.Scenario) {
 	worsen := func(v verify.Verdict, findings []verify.Finding, why string) {
 		if verify.Worse(c.Verdict, v) != c.Verdict {
 			c.Verdict, c.Findings, c.Reason = v, findings, "evaluated again, "+why
@@ -92,7 +92,7 @@ func (first firstCriterion) bound(c *reports.Criterion, variants []reports.Scena
 	}
 }
 
-func timesInjected(s reports.Scenario, fault string) (n int) {
+func timesInjected(s summary.Scenario, fault string) (n int) {
 	for _, f := range s.Faults {
 		if f.Name == fault {
 			n += f.Count
@@ -113,9 +113,9 @@ func formerCombined() Criterion {
 	}
 }
 
-func savedWithFormerCombined(saved *reports.Gate) bool {
+func savedWithFormerCombined(saved *summary.Gate) bool {
 	ofFormerFlood := func(variant string) bool { return strings.HasPrefix(variant, floodName+"/") }
-	return saved != nil && slices.ContainsFunc(saved.Criteria, func(c reports.Criterion) bool {
+	return saved != nil && slices.ContainsFunc(saved.Criteria, func(c summary.Criterion) bool {
 		return c.ID == combinedID && slices.ContainsFunc(c.Variants, ofFormerFlood)
 	})
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/plural"
-	"mailproof/internal/runid"
 	"mailproof/reports"
 )
 
@@ -38,7 +38,7 @@ func (c CrashCell) key() string { return c.Policy + " " + faultOf(c.Point, c.Act
 type CrashTable struct {
 	cells map[string]CrashCell
 	// Runs are the runs that it was made from, in the order of reading.
-	Runs []reports.Summary
+	Runs []summary.Run
 	// Loose are findings that belong to no cell, so they fail the whole table. The last run of each
 	// variant counts.
 	Loose []string
@@ -66,7 +66,7 @@ func (t *CrashTable) Add(dir string) error {
 	return nil
 }
 
-func (t *CrashTable) add(h *evidence.History, sc reports.Scenario) {
+func (t *CrashTable) add(h *evidence.History, sc summary.Scenario) {
 	if t.cells == nil {
 		t.cells = map[string]CrashCell{}
 		t.excused = map[string]bool{}
@@ -261,7 +261,7 @@ func (t *CrashTable) writeSummary(b *strings.Builder, cells []CrashCell) {
 	writeFinalStates(b, cells)
 	for _, r := range t.Runs {
 		fmt.Fprintf(b, "- run of %.0f s on %s by %s, seed %d: Postgres %s, RabbitMQ %s ×3, Kafka %s; `%s`\n",
-			r.Seconds, runid.Date(r.RunID), cmp.Or(r.Program, "an earlier release"), r.Seed, r.Versions.Postgres, r.Versions.RabbitMQ, r.Versions.Kafka, plainCommand(r.Command))
+			r.Seconds, reports.RunDate(r.RunID), cmp.Or(r.Program, "an earlier release"), r.Seed, r.Versions.Postgres, r.Versions.RabbitMQ, r.Versions.Kafka, plainCommand(r.Command))
 	}
 	b.WriteString("\n")
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // tabled is a history with one cell of the table.
@@ -31,7 +31,7 @@ func tabled(edit func(*evidence.Fault)) *evidence.History {
 func cellOfTable(t *testing.T, h *evidence.History, findings ...verify.Finding) (CrashCell, CrashTable) {
 	t.Helper()
 	var table CrashTable
-	table.add(h, reports.Scenario{Name: "crash-booking", Policy: "at-least-once", Seed: 5, Findings: findings})
+	table.add(h, summary.Scenario{Name: "crash-booking", Policy: "at-least-once", Seed: 5, Findings: findings})
 	require.Len(t, table.Cells(), 1)
 	return table.Cells()[0], table
 }
@@ -95,7 +95,7 @@ func TestBrokenEvidenceMakesNoCellGreen(t *testing.T) {
 	c, table := cellOfTable(t, tabled(nil), refused)
 	require.Equal(t, verify.HarnessError, c.Verdict)
 	require.Len(t, table.Loose, 1)
-	table.add(tabled(nil), reports.Scenario{Name: "crash-booking", Policy: "at-least-once", Seed: 6})
+	table.add(tabled(nil), summary.Scenario{Name: "crash-booking", Policy: "at-least-once", Seed: 6})
 	require.Empty(t, table.Loose)
 	require.Equal(t, verify.Pass, table.Cells()[0].Verdict)
 }
@@ -145,6 +145,6 @@ func TestCrashTableLeavesOutOnlyCellsThatPassedWithoutADuplicate(t *testing.T) {
 
 func TestCrashTableNamesTheDateOfEachRun(t *testing.T) {
 	t.Parallel()
-	table := CrashTable{Runs: []reports.Summary{{RunID: "20261229-180102-1", Seconds: 982, Program: "mailproof 3af59985"}}}
+	table := CrashTable{Runs: []summary.Run{{RunID: "20261229-180102-1", Seconds: 982, Program: "mailproof 3af59985"}}}
 	require.Contains(t, table.Markdown(), "- run of 982 s on 2026-12-29 by mailproof 3af59985")
 }

@@ -12,7 +12,6 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
-	"mailproof/reports"
 )
 
 func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
@@ -136,7 +135,7 @@ func TestAGateSavedWithTheFormerCombinedTestIsJudgedByIt(t *testing.T) {
 			s.Name = floodName
 			s.Invariants = nil
 			for _, name := range formerCombined().By {
-				s.Invariants = append(s.Invariants, reports.Checked{Name: name, Looked: 1})
+				s.Invariants = append(s.Invariants, verify.Checked{Name: name, Looked: 1})
 			}
 		}
 	}

@@ -18,9 +18,9 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
-	"mailproof/internal/runid"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -49,7 +49,7 @@ type chaosFlags struct {
 	// warnings name what the run ignores.
 	warnings []string
 	// decide completes the summary before it is saved for the last time. May be nil.
-	decide func(*reports.Summary)
+	decide func(*summary.Run)
 	// atOnce replaces [variantsAtOnce] for variants that mostly wait.
 	atOnce int
 	// then runs after the scenarios, on the same servers. May be nil.
@@ -59,7 +59,7 @@ type chaosFlags struct {
 }
 
 // afterScenarios may add to the summary of the run in dir.
-type afterScenarios func(ctx context.Context, on scenarios.Launcher, dir string, sum *reports.Summary, show *progress) error
+type afterScenarios func(ctx context.Context, on scenarios.Launcher, dir string, sum *summary.Run, show *progress) error
 
 func chaosCommand(binary string) *cobra.Command {
 	var f chaosFlags
@@ -272,19 +272,19 @@ const variantsAtOnce = 4
 // the run's folder, "" when nothing was run.
 func runScenarios(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer) (string, error) {
 	f.warnings = append(f.warnings, ignoredEnv(f.env, chosen, f.searchedServices()...)...)
-	return runChosen(ctx, binary, f, chosen, out, func(dir string, sum reports.Summary) error {
+	return runChosen(ctx, binary, f, chosen, out, func(dir string, sum summary.Run) error {
 		return report(out, f, binary, dir, sum)
 	})
 }
 
 // runChosen runs the scenarios for chaos and gate. report gets the summary after the servers have
 // stopped, so that its lines are the last.
-func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer, report func(dir string, sum reports.Summary) error) (string, error) {
+func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer, report func(dir string, sum summary.Run) error) (string, error) {
 	began := evidence.Now()
 	show := newProgress(out, chosen).watch(ctx, f.verbose)
 	defer show.end()
 	if f.decide == nil {
-		f.decide = func(*reports.Summary) {}
+		f.decide = func(*summary.Run) {}
 	}
 	dir, soFar, err := f.folder(binary, show)
 	if err != nil {
@@ -324,12 +324,12 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 		soFar.Args = f.args()
 	}
 	if f.searches() && soFar.Search == nil {
-		soFar.Search = &reports.Search{Verdict: verify.Undecided, Reason: "it has not run yet", Left: true}
+		soFar.Search = &summary.Search{Verdict: verify.Undecided, Reason: "it has not run yet", Left: true}
 	}
 	runner := scenarios.Runner{
 		Launcher: infra, Checks: scenarios.Checks, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
 		Parallel: cmp.Or(f.atOnce, variantsAtOnce), Cores: scenarios.MachineCores(), Room: scenarios.MachineHasRoom, Earlier: soFar,
-		Save:  func(sum reports.Summary) { _ = save(dir, sum) }, // the last one says what went wrong
+		Save:  func(sum summary.Run) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,
 	}
 	show.changingStep(show.variants)
@@ -345,14 +345,14 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 
 // folder returns the run's folder, a new one or that of the run to resume, and what
 // the run has shown so far.
-func (f chaosFlags) folder(binary string, show *progress) (string, reports.Summary, error) {
+func (f chaosFlags) folder(binary string, show *progress) (string, summary.Run, error) {
 	if f.resume != "" {
 		show.step(evaluatingSaved)
 		soFar, err := resumable(f.resume)
 		return f.resume, soFar, f.notResumed(binary, err)
 	}
 	dir, err := newRunDir(f.out, f.seed)
-	return dir, reports.Summary{}, err
+	return dir, summary.Run{}, err
 }
 
 // notResumed says why a run could not be resumed, and what to do.
@@ -364,8 +364,8 @@ func (f chaosFlags) notResumed(binary string, err error) error {
 }
 
 // notRun returns the summary of a run whose infrastructure did not start.
-func notRun(dir string, seed uint64, began int64, err error) reports.Summary {
-	sum := reports.Summary{
+func notRun(dir string, seed uint64, began int64, err error) summary.Run {
+	sum := summary.Run{
 		RunID: filepath.Base(dir), Seed: seed, Seconds: time.Duration(evidence.Now() - began).Seconds(),
 		Verdict: verify.HarnessError, NotRun: "the infrastructure did not start: " + err.Error(),
 	}
@@ -402,7 +402,7 @@ func newRunDir(out string, seed uint64) (string, error) {
 		return "", fmt.Errorf("the folder of all runs: %w", err)
 	}
 	for at := time.Now().UTC(); ; at = at.Add(time.Second) { // a run with this seed may have begun in the same second
-		dir := filepath.Join(out, runid.New(at, seed))
+		dir := filepath.Join(out, reports.NewRunID(at, seed))
 		switch err := os.Mkdir(dir, 0o755); {
 		case err == nil:
 			return dir, nil

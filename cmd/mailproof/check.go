@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/apptest"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 	"mailproof/reports"
@@ -54,7 +55,7 @@ leaves every file as it is.`,
 
 const evaluatingSaved = "evaluating the saved evidence"
 
-func checkRun(ctx context.Context, out io.Writer, dir string, saved reports.Summary, verbose bool) error {
+func checkRun(ctx context.Context, out io.Writer, dir string, saved summary.Run, verbose bool) error {
 	show := newProgress(out, nil).watch(ctx, verbose)
 	show.step(evaluatingSaved)
 	sum, err := scenarios.EvaluateAgain(dir)
@@ -65,7 +66,7 @@ func checkRun(ctx context.Context, out io.Writer, dir string, saved reports.Summ
 	files := notWritten
 	switch lost := lostEvidence(saved, sum); {
 	case lost != nil:
-		lastScreen{Summary: sum, files: "no report was written", verbose: true}.print(out)
+		lastScreen{Run: sum, files: "no report was written", verbose: true}.print(out)
 		return lost
 	case saved.OfFirstRelease():
 		_, _ = fmt.Fprintln(out, "the first release saved this run: the checks of single scenarios are quoted from its summary")
@@ -82,7 +83,7 @@ func checkRun(ctx context.Context, out io.Writer, dir string, saved reports.Summ
 	if sum.Gate != nil {
 		return decision(out, dir, sum, files)
 	}
-	return lastScreen{Summary: sum, files: files, verbose: verbose}.conclude(out, "run it again: "+sum.Command)
+	return lastScreen{Run: sum, files: files, verbose: verbose}.conclude(out, "run it again: "+sum.Command)
 }
 
 // checkTest evaluates a run of "mailproof test" again.

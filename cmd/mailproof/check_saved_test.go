@@ -15,6 +15,7 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/apptest/judge"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
@@ -49,7 +50,7 @@ func TestCheckDoesNotBelieveAnOldGateMoreThanItsVariants(t *testing.T) {
 	require.Equal(t, verify.Invalid.ExitCode(), code, out)
 	require.Contains(t, out, "500")
 
-	sum, err := reports.Read(dir)
+	sum, err := summary.Read(dir)
 	require.NoError(t, err)
 	sum.Scenarios[1].Verdict = verify.Fail
 	sum.Scenarios[1].Findings = []verify.Finding{{Invariant: "dead-at-once", Verdict: verify.Fail, Text: "tried twice"}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/summary"
 	"mailproof/reports"
 )
 
@@ -75,7 +76,7 @@ func TestCIRepeatsOnlyWhatABusyMachineMadeInvalid(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := t.TempDir()
-			require.NoError(t, reports.Write(run, reports.Summary{Gate: &reports.Gate{Busy: c.busy}}))
+			require.NoError(t, reports.Write(run, summary.Run{Gate: &summary.Gate{Busy: c.busy}}))
 			output, calls, exit := runCI(t, "GATE_RUN="+run, "GATE_EXIT="+c.gateExit, "REPEAT_EXIT="+c.repeatExit)
 			require.Equal(t, c.exit, exit, output)
 			want := "only-installed.sh make test RACE=1\nmake test RACE=1\n"

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"mailproof/harness/summary"
 	"mailproof/reports"
 )
 
@@ -50,7 +51,7 @@ func TestTheGatesJobRepeatsOnlyWhatABusyMachineMadeInvalid(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := t.TempDir()
-			require.NoError(t, reports.Write(run, reports.Summary{Gate: &reports.Gate{Busy: c.busy}}))
+			require.NoError(t, reports.Write(run, summary.Run{Gate: &summary.Gate{Busy: c.busy}}))
 			output, calls, exit := runAmongStandIns(t, steps, "RUN_SEED=1", "RAPID_SEED=1", "RUNNER_TEMP="+t.TempDir(),
 				"GATE_RUN="+run, "GATE_EXIT="+c.gateExit, "REPEAT_EXIT="+c.repeatExit)
 			require.Equal(t, c.exit, exit, output)
@@ -77,7 +78,9 @@ func TestEachStepWithTestsChecksItsSkips(t *testing.T) {
 // fixtureOfSkips has a test that skips.txt lists for the job "test", and one that it does not list.
 const fixtureOfSkips = `package fixture
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestPasses(t *testing.T)                  {}
 func TestFails(t *testing.T)                   { t.Fail() }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/summary"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -109,11 +110,11 @@ func gate(ctx context.Context, binary string, f gateFlags, out io.Writer) error 
 		}
 		return chaosAgain.again(binary, variants...)
 	}
-	run.decide = func(sum *reports.Summary) {
+	run.decide = func(sum *summary.Run) {
 		g := scenarios.DecideGate(*sum, criteria, func(id string) string { return f.again(binary, id) })
 		g.Only, sum.Gate = f.only, &g
 	}
-	_, err = runChosen(ctx, binary, run, chosen, out, func(dir string, sum reports.Summary) error { return settleGate(out, dir, sum) })
+	_, err = runChosen(ctx, binary, run, chosen, out, func(dir string, sum summary.Run) error { return settleGate(out, dir, sum) })
 	return err
 }
 
@@ -130,7 +131,7 @@ func idsOf(criteria []scenarios.Criterion, narrowed bool) []string {
 }
 
 // settleGate writes the reports of a gate and says what was decided.
-func settleGate(out io.Writer, dir string, sum reports.Summary) error {
+func settleGate(out io.Writer, dir string, sum summary.Run) error {
 	if err := save(dir, sum); err != nil {
 		return err
 	}
@@ -140,12 +141,12 @@ func settleGate(out io.Writer, dir string, sum reports.Summary) error {
 
 // decision prints the gate's lines. The last line of one that is not green is
 // the command that runs the red criteria again.
-func decision(out io.Writer, dir string, sum reports.Summary, files string) error {
+func decision(out io.Writer, dir string, sum summary.Run, files string) error {
 	g := *sum.Gate
 	t := terminal(out)
 	fmt.Fprint(out, "\n", t.causes(sum), t.assertions(sum))
 	reports.GateLines(out, dir, g, t.colours)
-	if note := sum.UserTemplatesNote(); note != "" {
+	if note := reports.UserTemplatesNote(sum); note != "" {
 		fmt.Fprintf(out, "\n%s\n", t.fit(note))
 	}
 	only := ""
@@ -170,6 +171,6 @@ func decision(out io.Writer, dir string, sum reports.Summary, files string) erro
 }
 
 // onlyThese is a criterion's command for several of them.
-func onlyThese(c reports.Criterion, ids []string) string {
+func onlyThese(c summary.Criterion, ids []string) string {
 	return strings.Replace(c.Command, "--only "+c.ID, "--only "+strings.Join(ids, ","), 1)
 }

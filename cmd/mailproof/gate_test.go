@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -28,7 +28,7 @@ func TestAGateWhoseServersDoNotStartSaysSoOfEachCriterion(t *testing.T) {
 	require.Equal(t, 4, exitCode(err, &strings.Builder{}))
 	require.Equal(t, 10, strings.Count(said.String(), "not evaluated: the infrastructure did not start: "), said.String())
 	dir := filepath.Join(out, "latest")
-	sum, err := reports.Read(dir)
+	sum, err := summary.Read(dir)
 	require.NoError(t, err)
 	g := sum.Gate
 	require.Equal(t, verify.HarnessError, g.Verdict)
@@ -56,7 +56,7 @@ func TestAGateWhoseServersDoNotStartSaysSoOfEachCriterion(t *testing.T) {
 	cmd.SetOut(&said)
 	cmd.SetArgs([]string{dir})
 	require.Equal(t, 4, exitCode(cmd.Execute(), &strings.Builder{}))
-	after, err := reports.Read(dir)
+	after, err := summary.Read(dir)
 	require.NoError(t, err)
 	again := after.Gate
 	require.Equal(t, g.Criteria, again.Criteria)
@@ -64,11 +64,11 @@ func TestAGateWhoseServersDoNotStartSaysSoOfEachCriterion(t *testing.T) {
 
 // redGate is the end of a gate in a folder: its summary has one variant, which
 // failed.
-func redGate(t *testing.T) (dir string, sum reports.Summary) {
+func redGate(t *testing.T) (dir string, sum summary.Run) {
 	t.Helper()
 	dir, err := newRunDir(t.TempDir(), 7)
 	require.NoError(t, err)
-	sum = reports.Summary{Seed: 7, Verdict: verify.Fail, Command: "bin/mailproof gate --seed 7", Scenarios: []reports.Scenario{{
+	sum = summary.Run{Seed: 7, Verdict: verify.Fail, Command: "bin/mailproof gate --seed 7", Scenarios: []summary.Scenario{{
 		Name: "dlq-replay", Policy: "at-least-once", Verdict: verify.Fail, Dir: "dlq-replay-at-least-once",
 		Findings: []verify.Finding{{Invariant: "duplicates-explained", Verdict: verify.Fail, Key: "ticket:1", Text: "2 copies"}},
 	}}}

@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // asMailproof makes the test binary the command itself.
@@ -155,11 +155,11 @@ func TestLongCtrlCWhileServersStart(t *testing.T) {
 			require.Empty(t, data)
 			switch name {
 			case "gate":
-				sum, err := reports.Read(filepath.Join(out, "latest"))
+				sum, err := summary.Read(filepath.Join(out, "latest"))
 				require.NoError(t, err)
 				require.Equal(t, "not evaluated: interrupted while the infrastructure started", sum.Gate.Criteria[0].Reason)
 			case "chaos":
-				sum, err := reports.Read(filepath.Join(out, "latest"))
+				sum, err := summary.Read(filepath.Join(out, "latest"))
 				require.NoError(t, err)
 				require.Equal(t, "interrupted while the infrastructure started", sum.NotRun)
 			case "bench":

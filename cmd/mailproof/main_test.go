@@ -15,6 +15,7 @@ import (
 
 	"mailproof/fakes/cli"
 	"mailproof/harness/infra/guardian"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
@@ -158,7 +159,7 @@ func TestLastLineOfARedRunIsTheCommandThatRunsItAgain(t *testing.T) {
 	dir, err := newRunDir(t.TempDir(), 7)
 	require.NoError(t, err)
 	var out strings.Builder
-	sum := reports.Summary{Verdict: verify.Fail, Seed: 7, Scenarios: []reports.Scenario{
+	sum := summary.Run{Verdict: verify.Fail, Seed: 7, Scenarios: []summary.Scenario{
 		{Name: "duplicate-events", Policy: "at-least-once", Verdict: verify.Pass},
 		{Name: "kill-mid-send", Policy: "at-most-once", Verdict: verify.Fail, Findings: []verify.Finding{{Invariant: "nothing-lost", Verdict: verify.Fail, Key: "ticket:1", Text: "lost"}}},
 	}}
@@ -175,7 +176,7 @@ func TestLastLineOfAnInterruptedRunResumesIt(t *testing.T) {
 	require.NoError(t, err)
 	f := chaosFlags{all: true, env: []string{"NOTIFYD_SWEEPER=off"}, seed: 7}
 	var out strings.Builder
-	err = report(&out, f, "bin/mailproof", dir, reports.Summary{Verdict: verify.Undecided, Seed: 7, Left: 3, Args: f.args()})
+	err = report(&out, f, "bin/mailproof", dir, summary.Run{Verdict: verify.Undecided, Seed: 7, Left: 3, Args: f.args()})
 	require.Equal(t, 2, exitCode(err, &strings.Builder{}))
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	require.True(t, strings.HasSuffix(lines[len(lines)-1], "bin/mailproof chaos --resume "+dir), lines)
@@ -183,11 +184,11 @@ func TestLastLineOfAnInterruptedRunResumesIt(t *testing.T) {
 	// The command finds the flags of the run in its folder. An unknown provider
 	// shows that they are used, and starts nothing.
 	f.provider = "nowhere"
-	require.NoError(t, reports.Write(dir, reports.Summary{Verdict: verify.Undecided, Seed: 7, Left: 3, Args: f.args()}))
+	require.NoError(t, reports.Write(dir, summary.Run{Verdict: verify.Undecided, Seed: 7, Left: 3, Args: f.args()}))
 	err = execute(t.Context(), rootCommand("mailproof"), []string{"chaos", "--resume", dir})
 	require.ErrorContains(t, err, "nowhere")
 
-	require.NoError(t, reports.Write(dir, reports.Summary{Verdict: verify.Pass, Seed: 7, Args: f.args()}))
+	require.NoError(t, reports.Write(dir, summary.Run{Verdict: verify.Pass, Seed: 7, Args: f.args()}))
 	err = execute(t.Context(), rootCommand("mailproof"), []string{"chaos", "--resume", dir})
 	require.ErrorContains(t, err, "every variant of the run")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"mailproof/harness/mutants"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 	"mailproof/reports"
@@ -60,7 +61,7 @@ const (
 )
 
 // evaluateMutant compares a run with what its defect must do to it.
-func evaluateMutant(m mutants.Mutant, sum reports.Summary, err error) mutantResult {
+func evaluateMutant(m mutants.Mutant, sum summary.Run, err error) mutantResult {
 	k := mutantResult{mutant: m, err: err, seconds: sum.Seconds}
 	if err != nil {
 		k.result, k.verdict = notPlanted, verify.HarnessError
@@ -76,7 +77,7 @@ func evaluateMutant(m mutants.Mutant, sum reports.Summary, err error) mutantResu
 		k.result, k.verdict = gateGreen, verify.Fail
 	case sum.Verdict == verify.Fail && k.first.Invariant == m.Invariant:
 		k.result, k.verdict = caught, verify.Pass
-	case slices.ContainsFunc(sum.Scenarios, func(s reports.Scenario) bool {
+	case slices.ContainsFunc(sum.Scenarios, func(s summary.Scenario) bool {
 		return slices.ContainsFunc(s.Findings, func(f verify.Finding) bool { return f.Invariant == m.Invariant && f.Verdict == verify.Invalid })
 	}): // the named check could not decide, for example on a busy machine
 		k.result, k.verdict = "run is invalid", verify.Invalid
@@ -93,7 +94,7 @@ func evaluateMutant(m mutants.Mutant, sum reports.Summary, err error) mutantResu
 
 // criterionOf returns the gate's line for one criterion, from the variants of this run alone.
 // One failed variant fails the criterion.
-func criterionOf(id string, sum reports.Summary) (line string, v verify.Verdict) {
+func criterionOf(id string, sum summary.Run) (line string, v verify.Verdict) {
 	criteria, err := scenarios.ChooseCriteria(scenarios.Criteria(), []string{id})
 	if err != nil {
 		return err.Error(), verify.HarnessError

@@ -14,12 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/mutants"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
 
-func failedBy(names ...string) reports.Summary {
-	sum := reports.Summary{Verdict: verify.Fail, Scenarios: []reports.Scenario{{}}}
+func failedBy(names ...string) summary.Run {
+	sum := summary.Run{Verdict: verify.Fail, Scenarios: []summary.Scenario{{}}}
 	for _, n := range names {
 		sum.Scenarios[0].Findings = append(sum.Scenarios[0].Findings,
 			verify.Finding{Invariant: n, Verdict: verify.Fail, Key: "ticket:1", Text: "was seen by " + n})
@@ -33,15 +34,15 @@ func TestWhatBecomesOfADefect(t *testing.T) {
 	for _, c := range []struct {
 		name, result string
 		verdict      verify.Verdict
-		sum          reports.Summary
+		sum          summary.Run
 		err          error
 	}{
 		{"found by its invariant", caught, verify.Pass, failedBy("nothing-lost"), nil},
 		{"found by its invariant and by others before it", caught, verify.Pass, failedBy("quiesced", "nothing-lost"), nil},
 		{"found by another", caughtByAnother, verify.Fail, failedBy("quiesced"), nil},
-		{"not found", survived, verify.Fail, reports.Summary{Verdict: verify.Pass}, nil},
-		{"a run that proves nothing", "run is invalid", verify.Invalid, reports.Summary{Verdict: verify.Invalid}, nil},
-		{"a build that fails", notPlanted, verify.HarnessError, reports.Summary{}, errors.New("try.go:15: imported and not used")},
+		{"not found", survived, verify.Fail, summary.Run{Verdict: verify.Pass}, nil},
+		{"a run that proves nothing", "run is invalid", verify.Invalid, summary.Run{Verdict: verify.Invalid}, nil},
+		{"a build that fails", notPlanted, verify.HarnessError, summary.Run{}, errors.New("try.go:15: imported and not used")},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -70,7 +71,7 @@ func TestMutantReportFitsTheScreen(t *testing.T) {
 		k.seconds = 1234
 		x = append(x, k)
 	}
-	x = append(x, evaluateMutant(mutants.Mutant{Name: "broken", Scenario: "duplicate-events/at-least-once", Invariant: "duplicates-explained"}, reports.Summary{},
+	x = append(x, evaluateMutant(mutants.Mutant{Name: "broken", Scenario: "duplicate-events/at-least-once", Invariant: "duplicates-explained"}, summary.Run{},
 		errors.New("build the system: exit status 1\nworker/try.go:15:2: imported and not used")))
 	for line := range strings.SplitSeq(x.text(), "\n") {
 		require.LessOrEqual(t, utf8.RuneCountInString(line), reportWidth, line)
@@ -102,7 +103,7 @@ func TestAMutantIsRunAgainByItsName(t *testing.T) {
 func TestADefectMustTurnItsCriterionRed(t *testing.T) {
 	t.Parallel()
 	m := mutants.Mutant{Name: "requeue-on-error", Scenario: "smtp-rejects-all/at-least-once", Invariant: "no-hot-loop", Criterion: "AC8"}
-	run := func(invariant string) reports.Summary {
+	run := func(invariant string) summary.Run {
 		sum := failedBy(invariant)
 		sum.Scenarios[0].Name, sum.Scenarios[0].Policy, sum.Scenarios[0].Verdict = "smtp-rejects-all", "at-least-once", verify.Fail
 		return sum
@@ -128,7 +129,7 @@ func TestResumeSkipsOnlyWhatTheSameSeedHasEvaluated(t *testing.T) {
 		require.Equal(t, ok, k.result == caught)
 		return ok
 	}
-	write := func(sum reports.Summary) {
+	write := func(sum summary.Run) {
 		dir := filepath.Join(out, m.Name, string(sum.Verdict))
 		require.NoError(t, os.MkdirAll(dir, 0o755))
 		require.NoError(t, reports.Write(dir, sum))
@@ -143,7 +144,7 @@ func TestResumeSkipsOnlyWhatTheSameSeedHasEvaluated(t *testing.T) {
 	require.False(t, evaluated(true, 8), "another workload")
 	require.False(t, evaluated(false, 7), "nobody asked for that")
 
-	write(reports.Summary{Verdict: verify.Undecided, Seed: 7})
+	write(summary.Run{Verdict: verify.Undecided, Seed: 7})
 	require.False(t, evaluated(true, 7), "that run says nothing")
 }
 

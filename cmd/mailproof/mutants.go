@@ -21,9 +21,9 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/mutants"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -311,7 +311,7 @@ func (p *planter) finished(m mutants.Mutant) (mutantResult, bool) {
 	if !p.flags.resume {
 		return mutantResult{}, false
 	}
-	sum, err := reports.Read(filepath.Join(p.flags.out, m.Name, "latest"))
+	sum, err := summary.Read(filepath.Join(p.flags.out, m.Name, "latest"))
 	if err != nil || sum.Seed != p.flags.seed || sum.Verdict != verify.Fail && sum.Verdict != verify.Pass {
 		return mutantResult{}, false
 	}
@@ -374,14 +374,14 @@ func (p *planter) resultsSoFar() mutantReport {
 
 // plant builds the system with the defect and runs the scenario that must find
 // it. An error means that there is nothing to evaluate.
-func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out io.Writer) (_ reports.Summary, err error) {
+func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out io.Writer) (_ summary.Run, err error) {
 	scenario, err := scenarioOf(m)
 	if err != nil {
-		return reports.Summary{}, err
+		return summary.Run{}, err
 	}
 	work, err := os.MkdirTemp("", "mailproof-mutant-")
 	if err != nil {
-		return reports.Summary{}, err
+		return summary.Run{}, err
 	}
 	defer func() { _ = os.RemoveAll(work) }()
 	flags := p.flags
@@ -391,21 +391,21 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out 
 		command: func(...string) string { return flags.again(p.binary, m.Name) },
 	}
 	if run.overlay, err = m.Overlay(".", work); err != nil {
-		return reports.Summary{}, err
+		return summary.Run{}, err
 	}
 	show := newProgress(out, []scenarios.Scenario{scenario})
 	show.verbose = p.flags.verbose
 	infra, err := p.infra.WithSystem(ctx, scenarios.InfraConfig{Overlay: run.overlay, Env: run.env, Progress: show.Server})
 	if err != nil {
-		return reports.Summary{}, fmt.Errorf("with its defect: %w", err)
+		return summary.Run{}, fmt.Errorf("with its defect: %w", err)
 	}
 	defer func() { err = errors.Join(err, stopInfra(ctx, infra)) }()
 	dir, err := newRunDir(run.out, run.seed)
 	if err != nil {
-		return reports.Summary{}, err
+		return summary.Run{}, err
 	}
 	runner := scenarios.Runner{
-		Launcher: infra, Checks: scenarios.Checks, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true, Earlier: reports.Summary{Program: version()},
+		Launcher: infra, Checks: scenarios.Checks, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true, Earlier: summary.Run{Program: version()},
 		Again: func(variants ...string) string { return run.again(p.binary, variants...) }, Watch: show,
 	}
 	sum, err := runner.Run(ctx, []scenarios.Scenario{scenario})
@@ -421,7 +421,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out 
 
 // findings returns the first failure by the wanted invariant (else the first
 // failure), and the names of all invariants that failed.
-func findings(sum reports.Summary, wanted string) (verify.Finding, []string) {
+func findings(sum summary.Run, wanted string) (verify.Finding, []string) {
 	var first verify.Finding
 	var names []string
 	seen := map[string]bool{}

@@ -19,6 +19,7 @@ import (
 	"mailproof/cmd/mailproof/internal/changes"
 	"mailproof/cmd/mailproof/internal/ran"
 	"mailproof/harness/mutants"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
@@ -259,8 +260,8 @@ func (s *searcher) found(ctx context.Context, on *search.Search, found *search.F
 			return err
 		}
 	}
-	return reports.Write(dir, reports.Summary{
-		Format: reports.Format, RunID: filepath.Base(dir), Seed: s.flags.seed, Versions: s.infra.Versions(),
-		Verdict: result.Verdict, Seconds: r.Seconds, Scenarios: []reports.Scenario{result},
+	return reports.Write(dir, summary.Run{
+		Format: summary.Format, RunID: filepath.Base(dir), Seed: s.flags.seed, Versions: s.infra.Versions(),
+		Verdict: result.Verdict, Seconds: r.Seconds, Scenarios: []summary.Scenario{result},
 	})
 }

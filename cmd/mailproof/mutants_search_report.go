@@ -14,6 +14,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 	"mailproof/reports"
@@ -66,8 +67,8 @@ func finishedSearch(f mutantsFlags, d defect) *searchResult {
 }
 
 // notFound records a search in which no schedule failed. The defect has survived only if that search passed.
-func (r *searchResult) notFound(search reports.Search, err error) {
-	r.Result, r.Verdict, r.Text = noVerdict, search.Verdict, search.Line()
+func (r *searchResult) notFound(search summary.Search, err error) {
+	r.Result, r.Verdict, r.Text = noVerdict, search.Verdict, reports.SearchLine(&search)
 	switch {
 	case err != nil:
 		r.Verdict, r.Text = verify.HarnessError, err.Error()

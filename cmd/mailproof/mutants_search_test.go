@@ -11,17 +11,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/mutants"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 func TestOnlyASearchThatPassedHasASurvivor(t *testing.T) {
 	t.Parallel()
 	x := searchResults{{Diff: "-a\n", Ran: true}, {Diff: "-b\n"}, {}, {}, {Result: caught, Verdict: verify.Pass, Seconds: 21}, nil}
-	x[0].notFound(reports.Search{Verdict: verify.Pass}, nil)
-	x[1].notFound(reports.Search{Verdict: verify.Pass}, nil)
-	x[2].notFound(reports.Search{Verdict: verify.Undecided}, nil)
-	x[3].notFound(reports.Search{Verdict: verify.Pass}, errors.New("no Postgres"))
+	x[0].notFound(summary.Search{Verdict: verify.Pass}, nil)
+	x[1].notFound(summary.Search{Verdict: verify.Pass}, nil)
+	x[2].notFound(summary.Search{Verdict: verify.Undecided}, nil)
+	x[3].notFound(summary.Search{Verdict: verify.Pass}, errors.New("no Postgres"))
 	require.Equal(t, "1 of 6 defects were caught, the median after 21 s; 2 survived, and no schedule needed the dropped code of 1; "+
 		"no verdict for 2; 1 not run yet", x.conclusion())
 	require.Equal(t, verify.Fail, x.verdict())

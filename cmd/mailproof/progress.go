@@ -18,6 +18,7 @@ import (
 	"golang.org/x/term"
 
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 	"mailproof/reports"
@@ -225,7 +226,7 @@ func (p *progress) Status(s scenarios.Status) {
 	}
 }
 
-func (p *progress) Done(r reports.Scenario) {
+func (p *progress) Done(r summary.Scenario) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	id := variantID(r.Name, r.Policy)
@@ -233,27 +234,27 @@ func (p *progress) Done(r reports.Scenario) {
 	switch {
 	case r.First != nil && r.Dir == "":
 		p.lineLocked("%s has no verdict in a parallel run, and will run again alone", id)
-		p.detailLocked("%s", visible.Text(r.FirstRun()))
+		p.detailLocked("%s", visible.Text(reports.FirstRun(r)))
 	case r.Verdict == verify.Undecided && r.Evidence == "":
 		p.lineLocked("%s was interrupted", id)
 	default:
 		p.done++
-		p.lineLocked("[%d/%d] %s %s, %.0f s: %s", p.done, p.total, p.screen.paint(r.Verdict), id, r.Seconds, r.Line())
+		p.lineLocked("[%d/%d] %s %s, %.0f s: %s", p.done, p.total, p.screen.paint(r.Verdict), id, r.Seconds, reports.VariantLine(r))
 		p.showAssertions(r)
 	}
 }
 
 // showAssertions prints at once the result of a variant that limits the p95 of all tickets, unless the last screen follows.
-func (p *progress) showAssertions(r reports.Scenario) {
+func (p *progress) showAssertions(r summary.Scenario) {
 	if r.P95 == nil || r.P95.Only != "" || p.done == p.total {
 		return
 	}
-	sum := reports.Summary{Scenarios: []reports.Scenario{r}}
-	for _, a := range sum.Assertions() {
+	sum := summary.Run{Scenarios: []summary.Scenario{r}}
+	for _, a := range reports.Assertions(sum) {
 		p.lineLocked("  %s", a)
 	}
-	sentences := sum.Conclusion()
-	if sum.CombinedTest() < 0 {
+	sentences := reports.Conclusion(sum)
+	if reports.CombinedTest(sum) < 0 {
 		sentences = sentences[1:] // the first is only the verdict
 	}
 	for _, sentence := range sentences {

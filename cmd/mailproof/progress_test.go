@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -37,7 +37,7 @@ func logOfARun(t *testing.T, verbose bool) string {
 			p.Status(scenarios.Status{Scenario: s.Name, Policy: "at-most-once", Phase: "faults", Confirmed: 1456, Bookings: 6020})
 			time.Sleep(time.Second)
 		}
-		p.Done(reports.Scenario{Name: s.Name, Policy: "at-most-once", Verdict: verify.Pass, Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 7, Alerted: 2}})
+		p.Done(summary.Scenario{Name: s.Name, Policy: "at-most-once", Verdict: verify.Pass, Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 7, Alerted: 2}})
 		p.step("removing data")
 		time.Sleep(15 * time.Second)
 	})
@@ -77,7 +77,7 @@ func TestProgressInATerminalErasesOnlyItsOwnLines(t *testing.T) {
 	}
 	require.Regexp(t, `^(.{1,39}\n){2}.{1,39}$`, frame())
 	require.True(t, strings.HasPrefix(frame(), "\r\x1b[A\x1b[A\x1b[J"))
-	p.Done(reports.Scenario{Name: s.Name, Policy: "at-most-once", Verdict: verify.Pass})
+	p.Done(summary.Scenario{Name: s.Name, Policy: "at-most-once", Verdict: verify.Pass})
 	require.NotContains(t, frame(), "at-most-once")
 	interrupt()
 	require.NotContains(t, frame(), "\x1b", "the message about Ctrl-C stays")

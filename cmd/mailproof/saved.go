@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -20,7 +20,7 @@ var errRunOfTest = errors.New(`it is a run of "mailproof test"`)
 
 // readRun reads the summary of a run of scenarios. It refuses a summary of another kind or of a
 // later release, because writing that again would lose what this program does not know.
-func readRun(dir string) (reports.Summary, error) {
+func readRun(dir string) (summary.Run, error) {
 	var head struct {
 		Format            int
 		Verdict           string
@@ -29,26 +29,26 @@ func readRun(dir string) (reports.Summary, error) {
 	err := readSummary(dir, &head)
 	switch {
 	case err != nil:
-		return reports.Summary{}, err
-	case head.Format > reports.Format:
-		err = fmt.Errorf("a later release saved it in format %d, and this program reads up to format %d", head.Format, reports.Format)
+		return summary.Run{}, err
+	case head.Format > summary.Format:
+		err = fmt.Errorf("a later release saved it in format %d, and this program reads up to format %d", head.Format, summary.Format)
 	case head.Verdict == "" || head.Scenarios == nil && head.Faults == nil:
 		err = errors.New("its summary.json is not that of a run of chaos, gate or test")
 	case head.Scenarios == nil:
 		err = errRunOfTest
 	default:
-		return reports.Read(dir)
+		return summary.Read(dir)
 	}
-	return reports.Summary{}, fmt.Errorf("%s: %w", dir, err)
+	return summary.Run{}, fmt.Errorf("%s: %w", dir, err)
 }
 
 // resumable returns the summary of an interrupted run, if the run can go on and lose nothing.
-func resumable(dir string) (reports.Summary, error) {
+func resumable(dir string) (summary.Run, error) {
 	saved, err := readRun(dir)
 	if err != nil {
 		return saved, err
 	}
-	if saved.Format < reports.Format {
+	if saved.Format < summary.Format {
 		return saved, fmt.Errorf("an earlier release began this run: %w", scenarios.ErrOtherSystem)
 	}
 	again, err := scenarios.EvaluateAgain(dir)
@@ -59,7 +59,7 @@ func resumable(dir string) (reports.Summary, error) {
 }
 
 // lostEvidence returns the first harness error that the evaluation found and the run itself had not.
-func lostEvidence(saved, again reports.Summary) error {
+func lostEvidence(saved, again summary.Run) error {
 	for i, now := range again.Scenarios {
 		for _, f := range now.Findings {
 			known := i < len(saved.Scenarios) && slices.ContainsFunc(saved.Scenarios[i].Findings, func(then verify.Finding) bool {

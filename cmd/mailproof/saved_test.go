@@ -20,6 +20,7 @@ import (
 	"mailproof/apptest/baseline"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
@@ -76,7 +77,7 @@ func TestLongSavedRunsOfTheReleasesKeepTheirVerdict(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := savedRun(t, name)
-			saved, err := reports.Read(dir)
+			saved, err := summary.Read(dir)
 			require.NoError(t, err)
 			code, out := exitOf(t, "check", dir)
 			require.Equal(t, verdict.ExitCode(), code, out)
@@ -99,7 +100,7 @@ func TestLongSavedRunsOfTheReleasesKeepTheirVerdict(t *testing.T) {
 func TestSavedRunsKeepWhatOnlyTheFirstReleaseChecked(t *testing.T) {
 	t.Parallel()
 	dir := savedRun(t, "c153e2a-gate")
-	sum, err := reports.Read(dir)
+	sum, err := summary.Read(dir)
 	require.NoError(t, err)
 	finding := verify.Finding{Invariant: "dead-at-once", Verdict: verify.Fail, Text: "tried twice"}
 	sum.Scenarios[1].Findings = []verify.Finding{finding}
@@ -116,7 +117,7 @@ func TestAGateOfTheFirstReleaseOpensAfterItWasWrittenAgain(t *testing.T) {
 	sum, err := scenarios.EvaluateAgain(savedRun(t, "c153e2a-gate"))
 	require.NoError(t, err)
 	require.NoError(t, reports.Write(dir, sum))
-	gate, err := reports.ReadFirstGate(dir)
+	gate, err := summary.ReadFirstGate(dir)
 	require.NoError(t, err)
 	require.Equal(t, sum.Gate.Verdict, gate.Verdict)
 	require.Len(t, gate.Criteria, len(sum.Gate.Criteria))
@@ -207,7 +208,7 @@ func TestSavedRunsThatCannotBeReadStayAsTheyAre(t *testing.T) {
 func TestSavedRunsThatWereInterruptedAreNeverGreenAndLoseNothing(t *testing.T) {
 	t.Parallel()
 	dir := savedRun(t, "3ee7648-chaos")
-	sum, err := reports.Read(dir)
+	sum, err := summary.Read(dir)
 	require.NoError(t, err)
 	sum.Scenarios, sum.Left = sum.Scenarios[:1], len(sum.Scenarios)-1
 	require.NoError(t, reports.Write(dir, sum))

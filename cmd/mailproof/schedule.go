@@ -15,8 +15,8 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 	"mailproof/scenarios/search"
 )
@@ -76,7 +76,7 @@ func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers strin
 			run.warnings = append(run.warnings, "--"+flag+" is ignored, because the schedule says what runs")
 		}
 	}
-	run.then = func(ctx context.Context, on scenarios.Launcher, dir string, sum *reports.Summary, show *progress) error {
+	run.then = func(ctx context.Context, on scenarios.Launcher, dir string, sum *summary.Run, show *progress) error {
 		if !f.shrinkSchedule || sum.Verdict != verify.Fail {
 			return nil
 		}

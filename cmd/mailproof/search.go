@@ -17,10 +17,10 @@ import (
 	"mailproof/apptest"
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
 	"mailproof/internal/visible"
-	"mailproof/reports"
 	"mailproof/scenarios"
 	"mailproof/scenarios/search"
 )
@@ -196,7 +196,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	}
 	result, err := parts[0].search(ctx, binary, infra, dir, parts[0].visited, show)
 	if len(parts) > 1 && err == nil && result.Verdict != verify.Fail {
-		var next *reports.Search
+		var next *summary.Search
 		next, err = parts[1].search(ctx, binary, infra, filepath.Join(dir, monolith), parts[1].visited, show)
 		result.Add(next, monolith)
 	}
@@ -204,8 +204,8 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 		err = errors.Join(err, code.save(dir, result))
 	}
 	again := typed("--groups", f.groups, "--for", f.length.String(), "--target", target, "--coverage", f.coverage, "--overlay", f.overlay, "--env", f.env, "--seed", f.seed)
-	sum := reports.Summary{
-		Program: version(), Format: reports.Format, Verdict: result.Verdict, Search: result, Seed: f.seed, RunID: filepath.Base(dir), Versions: infra.Versions(),
+	sum := summary.Run{
+		Program: version(), Format: summary.Format, Verdict: result.Verdict, Search: result, Seed: f.seed, RunID: filepath.Base(dir), Versions: infra.Versions(),
 		Seconds: time.Duration(evidence.Now() - began).Seconds(), Command: binary + " search " + strings.Join(again, " "),
 	}
 	_ = save(dir, sum) // a second Ctrl-C may come while the servers stop; report says what went wrong
@@ -258,7 +258,7 @@ func (f searchFlags) folder() (string, error) {
 }
 
 // search searches on servers that run already. The result is whole also after an error.
-func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Launcher, dir string, coverage search.Coverage, show *progress) (*reports.Search, error) {
+func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Launcher, dir string, coverage search.Coverage, show *progress) (*summary.Search, error) {
 	began := time.Now()
 	s := search.New(on)
 	s.Monolith = f.target == monolith
@@ -324,7 +324,7 @@ func (f chaosFlags) searchedServices() []string {
 
 // searchAfter returns what "chaos --search" does after the scenarios, whatever their verdict is.
 func (f chaosFlags) searchAfter(binary string) afterScenarios {
-	return func(ctx context.Context, on scenarios.Launcher, runDir string, sum *reports.Summary, show *progress) error {
+	return func(ctx context.Context, on scenarios.Launcher, runDir string, sum *summary.Run, show *progress) error {
 		if !sum.Search.Left { // a resumed run has it
 			return nil
 		}
@@ -340,7 +340,7 @@ func (f chaosFlags) searchAfter(binary string) afterScenarios {
 		dir, making := s.folder()
 		err := errors.Join(loading, making)
 		if err != nil {
-			sum.Search = &reports.Search{Verdict: verify.HarnessError, Reason: err.Error()}
+			sum.Search = &summary.Search{Verdict: verify.HarnessError, Reason: err.Error()}
 		} else {
 			show.line("search for %s, folder %s", s.extent(), dir)
 			sum.Search, err = s.search(ctx, binary, on, dir, coverage, show)

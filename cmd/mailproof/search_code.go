@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"mailproof/cmd/mailproof/internal/ran"
+	"mailproof/harness/summary"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -46,14 +47,14 @@ func countCode(ctx context.Context, target string, cfg *scenarios.InfraConfig) (
 }
 
 // save adds what has run to the result, and writes its files.
-func (c *countedCode) save(dir string, result *reports.Search) error {
+func (c *countedCode) save(dir string, result *summary.Search) error {
 	code, profile, err := c.blocks.Report()
 	if err != nil {
 		return err
 	}
 	result.Code = code
 	return errors.Join(
-		os.WriteFile(filepath.Join(dir, notRunName), []byte(code.Text()), 0o644),
+		os.WriteFile(filepath.Join(dir, notRunName), []byte(reports.CodeText(code)), 0o644),
 		os.WriteFile(filepath.Join(dir, profileName), profile, 0o644))
 }
 

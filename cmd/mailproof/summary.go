@@ -9,21 +9,21 @@ import (
 	"path/filepath"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/internal/plainwords"
 	"mailproof/reports"
 )
 
 // report writes the files and the closing lines. The last line of a run that is
 // not green is the command that runs it again.
-func report(out io.Writer, f chaosFlags, binary, dir string, sum reports.Summary) error {
+func report(out io.Writer, f chaosFlags, binary, dir string, sum summary.Run) error {
 	if err := save(dir, sum); err != nil {
 		return err
 	}
 	if f.simulated != "" && len(sum.FailedChecks()) == 0 { // a failure begins with its cause
 		_, _ = fmt.Fprintf(out, "\n%s\n\nWith real servers:\n", f.simulated)
 	}
-	last := lastScreen{Summary: sum, files: reportLine(filepath.Join(filepath.Dir(dir), "latest")), verbose: f.verbose, warnings: f.warnings}
+	last := lastScreen{Run: sum, files: reportLine(filepath.Join(filepath.Dir(dir), "latest")), verbose: f.verbose, warnings: f.warnings}
 	return last.conclude(out, f.nextSteps(binary, dir, sum)...)
 }
 
@@ -37,7 +37,7 @@ func (l lastScreen) conclude(out io.Writer, next ...string) (err error) {
 }
 
 // nextSteps returns the commands for a run that is not green.
-func (f chaosFlags) nextSteps(binary, dir string, sum reports.Summary) (lines []string) {
+func (f chaosFlags) nextSteps(binary, dir string, sum summary.Run) (lines []string) {
 	if resumable := f.command == nil; resumable && sum.Left > 0 {
 		return []string{"resume the run: " + resumeCommand(binary, dir)}
 	} else if resumable && searchLeft(sum) && len(sum.Args) > 0 {
@@ -67,12 +67,12 @@ func (f chaosFlags) nextSteps(binary, dir string, sum reports.Summary) (lines []
 	return lines
 }
 
-func searchLeft(sum reports.Summary) bool { return sum.Search != nil && sum.Search.Left }
+func searchLeft(sum summary.Run) bool { return sum.Search != nil && sum.Search.Left }
 
 func resumeCommand(binary, dir string) string { return binary + " chaos --resume " + shellWord(dir) }
 
 // save writes every report of the run and points runs/latest at it.
-func save(dir string, sum reports.Summary) error {
+func save(dir string, sum summary.Run) error {
 	return errors.Join(reports.Write(dir, sum), linkLatest(dir))
 }
 
@@ -83,13 +83,13 @@ func reportLine(dir string) string { return "report: " + filepath.Join(dir, "ind
 const maxFindingLines = 5
 
 // remarks returns what the table does not say of a variant.
-func remarks(sc reports.Scenario, verbose bool) (lines []string) {
+func remarks(sc summary.Scenario, verbose bool) (lines []string) {
 	id := sc.Name + "/" + sc.Policy
 	if verbose && sc.Headline != "" {
 		lines = append(lines, id+": "+sc.Headline)
 	}
 	if sc.First != nil {
-		lines = append(lines, id+" ran again alone: "+sc.FirstRun())
+		lines = append(lines, id+" ran again alone: "+reports.FirstRun(sc))
 	}
 	for _, fault := range sc.Faults {
 		if strings.HasPrefix(fault.Name, "lab-") && fault.Witness != "" {
@@ -117,7 +117,7 @@ func remarks(sc reports.Scenario, verbose bool) (lines []string) {
 	return lines
 }
 
-func findingLine(sc reports.Scenario, f verify.Finding) string {
-	what := strings.TrimSpace(plainwords.Check(f.Invariant) + " " + f.Key)
+func findingLine(sc summary.Scenario, f verify.Finding) string {
+	what := strings.TrimSpace(reports.CheckName(f.Invariant) + " " + f.Key)
 	return fmt.Sprintf("%s %s %s: %s", f.Verdict, variantID(sc.Name, sc.Policy), what, f.Text)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/plural"
 	"mailproof/internal/visible"
@@ -25,7 +26,7 @@ const (
 
 // lastScreen is what a run prints at its end.
 type lastScreen struct {
-	reports.Summary
+	summary.Run
 	files    string   // a line about the report
 	next     []string // "what for: command"
 	verbose  bool     // every variant and its remarks, however long that is
@@ -42,7 +43,7 @@ func (l lastScreen) print(out io.Writer) {
 	if t.width < screenWidth { // wrapped lines are no reason to show less
 		room += screenLines / 3
 	}
-	head := t.causes(l.Summary) + t.assertions(l.Summary)
+	head := t.causes(l.Run) + t.assertions(l.Run)
 	room -= strings.Count(head, "\n")
 	var whole string
 	for n := shownFindings; n > 0; n-- {
@@ -55,7 +56,7 @@ func (l lastScreen) print(out io.Writer) {
 }
 
 // causes returns the lines that a failure begins with: a crash, and then one line for each check that has findings.
-func (s screen) causes(sum reports.Summary) (lines string) {
+func (s screen) causes(sum summary.Run) (lines string) {
 	failed := sum.FailedChecks()
 	if len(failed) == 0 {
 		return ""
@@ -64,14 +65,14 @@ func (s screen) causes(sum reports.Summary) (lines string) {
 		lines = s.fit(visible.Text("crash: "+first.First.Text)) + "\n"
 	}
 	for _, c := range failed {
-		lines += s.fit(visible.Text(fmt.Sprintf("%s %s", c.First.Verdict, c))) + "\n"
+		lines += s.fit(visible.Text(fmt.Sprintf("%s %s", c.First.Verdict, reports.FailedCheckLine(c)))) + "\n"
 	}
 	return lines + "\n"
 }
 
 // assertions returns the promises of the system, each beside its limit.
-func (s screen) assertions(sum reports.Summary) (lines string) {
-	for _, a := range sum.Assertions() {
+func (s screen) assertions(sum summary.Run) (lines string) {
+	for _, a := range reports.Assertions(sum) {
 		line := visible.Text(a.String())
 		if s.width > 0 && s.width < screenWidth { // no room to align them
 			line = strings.Join(strings.Fields(line), " ")
@@ -92,7 +93,7 @@ func (l lastScreen) table(t screen, room int) (table string) {
 			continue
 		}
 		var b strings.Builder
-		reports.Table(&b, reports.Summary{Scenarios: rows}, t.colours, t.width)
+		reports.Table(&b, summary.Run{Scenarios: rows}, t.colours, t.width)
 		table = b.String()
 		lines := strings.Count(table, "\n")
 		if l.verbose || lines < room {
@@ -107,16 +108,16 @@ func (l lastScreen) table(t screen, room int) (table string) {
 
 // foldings returns ever shorter lists of rows with the same sums. First the variants that passed share a
 // row for each policy, then one row, and then all but the worst variants do. The combined test keeps its row.
-func foldings(all []reports.Scenario) [][]reports.Scenario {
-	if i := (reports.Summary{Scenarios: all}).CombinedTest(); i >= 0 {
-		var forms [][]reports.Scenario
+func foldings(all []summary.Scenario) [][]summary.Scenario {
+	if i := reports.CombinedTest(summary.Run{Scenarios: all}); i >= 0 {
+		var forms [][]summary.Scenario
 		for _, others := range foldings(slices.Delete(slices.Clone(all), i, i+1)) {
 			forms = append(forms, slices.Concat(all[i:i+1], others))
 		}
 		return forms
 	}
 	sorted, red := worstFirst(all), 0
-	byPolicy, policies := map[string][]reports.Scenario{}, []string{"idempotent", "at-least-once", "at-most-once", ""}
+	byPolicy, policies := map[string][]summary.Scenario{}, []string{"idempotent", "at-least-once", "at-most-once", ""}
 	for i, sc := range sorted {
 		if sorted[i].Name, sorted[i].Policy = variantID(sc.Name, sc.Policy), ""; sc.Verdict != verify.Pass {
 			red++
@@ -132,7 +133,7 @@ func foldings(all []reports.Scenario) [][]reports.Scenario {
 			rows = append(rows, sumOf(variants, cmp.Or(policy, "other")))
 		}
 	}
-	forms := [][]reports.Scenario{all, rows}
+	forms := [][]summary.Scenario{all, rows}
 	for n := red; n >= 0; n-- {
 		forms = append(forms, slices.Concat(sorted[:n], fold(sorted[n:red], "more"), fold(sorted[red:], "other")))
 	}
@@ -140,17 +141,17 @@ func foldings(all []reports.Scenario) [][]reports.Scenario {
 }
 
 // fold replaces several variants by their sum.
-func fold(variants []reports.Scenario, kind string) []reports.Scenario {
+func fold(variants []summary.Scenario, kind string) []summary.Scenario {
 	if len(variants) < 2 {
 		return variants
 	}
-	return []reports.Scenario{sumOf(variants, kind)}
+	return []summary.Scenario{sumOf(variants, kind)}
 }
 
 // sumOf returns one row for the variants, with the verdict of the first.
-func sumOf(variants []reports.Scenario, kind string) reports.Scenario {
-	row := reports.Scenario{Name: plural.Count(len(variants), kind+" variant"), Verdict: variants[0].Verdict}
-	row.Counts.Campaign = &reports.Counts{}
+func sumOf(variants []summary.Scenario, kind string) summary.Scenario {
+	row := summary.Scenario{Name: plural.Count(len(variants), kind+" variant"), Verdict: variants[0].Verdict}
+	row.Counts.Campaign = &verify.Counts{}
 	for _, sc := range variants {
 		row.Outcomes, row.Marketing = row.Outcomes.Plus(sc.Outcomes), row.Marketing.Plus(sc.Marketing)
 		row.Kills += sc.Kills
@@ -163,8 +164,8 @@ func sumOf(variants []reports.Scenario, kind string) reports.Scenario {
 	return row
 }
 
-func worstFirst(all []reports.Scenario) []reports.Scenario {
-	return slices.SortedStableFunc(slices.Values(all), func(a, b reports.Scenario) int {
+func worstFirst(all []summary.Scenario) []summary.Scenario {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b summary.Scenario) int {
 		switch a.Verdict {
 		case b.Verdict:
 			return 0
@@ -215,15 +216,15 @@ func (l lastScreen) details(t screen) (lines []string) {
 		lines = append(lines, visible.Text(story))
 	}
 	if code := l.Search.Code; code != nil {
-		lines = append(lines, t.fit("code: "+code.Line()),
-			t.fit(visible.Text("not run: "+code.Largest()+"; every branch is in "+notRunName+" and in the report")))
+		lines = append(lines, t.fit("code: "+reports.CodeLine(code)),
+			t.fit(visible.Text("not run: "+reports.LargestCodeGaps(code)+"; every branch is in "+notRunName+" and in the report")))
 	}
 	return lines
 }
 
 func (l lastScreen) closing(t screen) []string {
-	lines := []string{l.files, t.fit(t.paint(l.Verdict) + "  " + circumstances(l.Summary))}
-	for _, sentence := range l.Conclusion() {
+	lines := []string{l.files, t.fit(t.paint(l.Verdict) + "  " + circumstances(l.Run))}
+	for _, sentence := range reports.Conclusion(l.Run) {
 		if l.verbose || len(l.Scenarios) == 0 {
 			lines = append(lines, t.fit(visible.Text(sentence)))
 		} else {
@@ -244,7 +245,7 @@ func (l lastScreen) closing(t screen) []string {
 }
 
 // circumstances names the seed, the time and, if they became ready, the servers.
-func circumstances(sum reports.Summary) string {
+func circumstances(sum summary.Run) string {
 	text := fmt.Sprintf("seed %d, %.0f s", sum.Seed, sum.Seconds)
 	if sum.Versions.Postgres != "" {
 		text += ", " + visible.Text(reports.Infrastructure(sum.Versions))

@@ -14,42 +14,42 @@ import (
 	"pgregory.net/rapid"
 
 	"mailproof/harness/infra"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 	"mailproof/scenarios/search"
 )
 
 // passedRun has the variants of these scenarios, of all if there are none, and a search.
-func passedRun(t require.TestingT, names []string) reports.Summary {
+func passedRun(t require.TestingT, names []string) summary.Run {
 	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{}), names)
 	require.NoError(t, err)
-	sum := reports.Summary{
+	sum := summary.Run{
 		Verdict: verify.Pass, Seed: 4123456789, Seconds: 611, Versions: infra.Versions{Postgres: "15.18 (Debian 15.18-0+deb12u1)", RabbitMQ: "3.10.8", Kafka: "4.3.1"},
-		Search: &reports.Search{Verdict: verify.Pass, Schedules: 15, Emails: 24_000, Faults: 61, Tried: make([]string, 30), Repeated: make([]reports.Repeated, 1)},
+		Search: &summary.Search{Verdict: verify.Pass, Schedules: 15, Emails: 24_000, Faults: 61, Tried: make([]string, 30), Repeated: make([]summary.Repeated, 1)},
 	}
 	sum.Search.Outcomes = verify.Outcomes{Confirmed: 24_000, Delivered: 20_000, Cancelled: 3000, Alerted: 1000, SMS: 900, Duplicates: 120}
-	latency := reports.Latency{N: 1, P95: 12_300}
+	latency := verify.Latency{N: 1, P95: 12_300}
 	for _, s := range chosen {
 		for _, v := range s.Variants {
-			sum.Scenarios = append(sum.Scenarios, reports.Scenario{
+			sum.Scenarios = append(sum.Scenarios, summary.Scenario{
 				Name: s.Name, Policy: v.Name(), Verdict: verify.Pass, Kills: 9, Dir: "marketing-flood-idempotent-http", Schedule: "schedule.json",
-				Counts:    reports.Counts{Unknown: 111, Campaign: &reports.Counts{Unknown: 2}},
+				Counts:    verify.Counts{Unknown: 111, Campaign: &verify.Counts{Unknown: 2}},
 				Outcomes:  verify.Outcomes{Confirmed: 1200, Delivered: 1000, Alerted: 200, SMS: 9, Duplicates: 120, LostReplies: 90, Latency: latency},
-				Marketing: verify.Outcomes{Confirmed: 4000, Cancelled: 4000}, Flood: &reports.Flood{Waiting: 52_000, Tickets: latency},
+				Marketing: verify.Outcomes{Confirmed: 4000, Cancelled: 4000}, Flood: &summary.Flood{Waiting: 52_000, Tickets: latency},
 			})
 		}
 		if s.Name == "whole-flood" {
-			sum.Scenarios[0].P95 = &reports.TicketP95{Tickets: 1100, P95: 700, Limit: 5000}
+			sum.Scenarios[0].P95 = &summary.TicketP95{Tickets: 1100, P95: 700, Limit: 5000}
 		}
 	}
 	return sum
 }
 
-func screenOf(t require.TestingT, sum reports.Summary) string {
+func screenOf(t require.TestingT, sum summary.Run) string {
 	var out strings.Builder
 	next := chaosFlags{seed: sum.Seed}.nextSteps("bin/mailproof", "runs/20261227-062000-4123456789", sum)
-	_ = lastScreen{Summary: sum, files: reportLine("runs/latest")}.conclude(&out, next...)
+	_ = lastScreen{Run: sum, files: reportLine("runs/latest")}.conclude(&out, next...)
 	shown := strings.TrimPrefix(out.String(), "\n")
 	if sum.Verdict == verify.Pass { // a finding must be readable, however many lines it takes
 		require.LessOrEqual(t, strings.Count(shown, "\n"), 34, shown)
@@ -72,7 +72,7 @@ func TestLastScreenOfMakeChaosKeepsTheCombinedTestApart(t *testing.T) {
 func TestLastScreenFitsAndCountsEveryEmailWhateverFails(t *testing.T) {
 	t.Parallel()
 	row := regexp.MustCompile(`(\d+) +\d+000 +0 +\d+ +0 +[\d of]+ (?:allowed|forbidden) +(\d+)`)
-	runs := []reports.Summary{passedRun(t, nil), passedRun(t, scenarios.ShortOf(7))}
+	runs := []summary.Run{passedRun(t, nil), passedRun(t, scenarios.ShortOf(7))}
 	rapid.Check(t, func(t *rapid.T) {
 		sum := runs[rapid.IntRange(0, 1).Draw(t, "run")]
 		sum.Scenarios, sum.Search = slices.Clone(sum.Scenarios), new(*sum.Search)
@@ -122,7 +122,7 @@ func TestASearchThatMissesATimeLimitIsShownWholeAndNotShrunk(t *testing.T) {
 		"the late ones spent 86 % of their time in Kafka and the bridge; " +
 		"the run itself used 90 % of the CPU time: the system needs too much of it, or this machine is too slow"
 	late := verify.Finding{Invariant: "on-time", Verdict: verify.Fail, Limit: true, Key: "ticket:0351915b-706f-4483-a272-153fa27ca8c4", Text: text}
-	found := &search.Found{Result: reports.Scenario{Findings: []verify.Finding{late}}, Failed: 1, Runs: 1}
+	found := &search.Found{Result: summary.Scenario{Findings: []verify.Finding{late}}, Failed: 1, Runs: 1}
 	withoutServers := &search.Search{Dir: t.TempDir()}
 	story, err := searchFlags{keepsLate: true, shrink: shrinkFor}.story(t.Context(), withoutServers, found, newProgress(new(strings.Builder), nil))
 	require.NoError(t, err)
@@ -145,12 +145,12 @@ func TestAFailureBeginsWithTheCrashAndThenEachCheckWithItsTrueCount(t *testing.T
 	t.Parallel()
 	const crash = "notifyd-1 logged a panic: no seat, at system/sending/worker/render.go:42"
 	symptom := verify.Finding{Invariant: "unknown-justified", Verdict: verify.Fail, Key: "ticket:1", Text: "a symptom"}
-	failed := reports.Scenario{
+	failed := summary.Scenario{
 		Name: "lost-reply", Policy: "at-most-once", Verdict: verify.Fail,
 		Findings:   append(slices.Repeat([]verify.Finding{symptom}, verify.MaxFindings), verify.Finding{Invariant: verify.NoCrash, Verdict: verify.Fail, Text: crash}),
-		Invariants: []reports.Checked{{Name: symptom.Invariant, Findings: 275}},
+		Invariants: []verify.Checked{{Name: symptom.Invariant, Findings: 275}},
 	}
-	sum := reports.Summary{Verdict: verify.Fail, Scenarios: []reports.Scenario{failed}}
+	sum := summary.Run{Verdict: verify.Fail, Scenarios: []summary.Scenario{failed}}
 	want := "\ncrash: " + crash + "\nfail no-crash: 1 finding in lost-reply/at-most-once\nfail unknown-justified: 275 findings in lost-reply/at-most-once\n\n"
 
 	var chaos strings.Builder
@@ -160,10 +160,10 @@ func TestAFailureBeginsWithTheCrashAndThenEachCheckWithItsTrueCount(t *testing.T
 	require.Contains(t, chaos.String(), "and 274 more findings")
 
 	var gate strings.Builder
-	sum.Gate = &reports.Gate{}
+	sum.Gate = &summary.Gate{}
 	require.NoError(t, decision(&gate, "run", sum, ""))
 	require.Regexp(t, "^"+want, gate.String())
 
-	sum = reports.Summary{Verdict: verify.Fail, Search: &reports.Search{Verdict: verify.Fail, Failed: failed.FailedChecks()}}
+	sum = summary.Run{Verdict: verify.Fail, Search: &summary.Search{Verdict: verify.Fail, Failed: failed.FailedChecks()}}
 	require.Regexp(t, "^crash: "+crash+"\n.*\nfail unknown-justified: 275 findings in the search\n", screenOf(t, sum))
 }

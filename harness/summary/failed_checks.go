@@ -1,11 +1,10 @@
-package reports
+package summary
 
 import (
 	"cmp"
 	"slices"
 
 	"mailproof/harness/verify"
-	"mailproof/internal/plainwords"
 )
 
 // FailedCheck is a check that has findings.
@@ -21,24 +20,15 @@ type FailedCheck struct {
 // IsCrash reports the check that finds crashes and recovered panics.
 func (c FailedCheck) IsCrash() bool { return c.First.Invariant == verify.NoCrash }
 
-// String names the check, and says how many findings it has and where.
-func (c FailedCheck) String() string {
-	where := c.Where[0]
-	if others := len(c.Where) - 1; others > 0 {
-		where += " and " + number(others) + " more"
-	}
-	return plainwords.Check(c.First.Invariant) + ": " + quantity(c.Findings, "finding", "findings") + " in " + where
-}
-
-// causesFirst compares two findings for sorting: a crash explains the others, and then the worst come first.
-func causesFirst(a, b verify.Finding) int {
+// CausesFirst compares two findings for sorting: a crash explains the others, and then the worst come first.
+func CausesFirst(a, b verify.Finding) int {
 	isCrash := map[string]int{verify.NoCrash: 1}
-	return cmp.Or(isCrash[b.Invariant]-isCrash[a.Invariant], worseFirst(a.Verdict, b.Verdict))
+	return cmp.Or(isCrash[b.Invariant]-isCrash[a.Invariant], WorseFirst(a.Verdict, b.Verdict))
 }
 
 // FailedChecks returns the variant's checks that have findings, a crash first.
 func (s Scenario) FailedChecks() (all []FailedCheck) {
-	for _, f := range slices.SortedStableFunc(slices.Values(s.Findings), causesFirst) {
+	for _, f := range slices.SortedStableFunc(slices.Values(s.Findings), CausesFirst) {
 		if i := indexOfCheck(all, f.Invariant); i >= 0 {
 			all[i].Findings++
 		} else {
@@ -62,7 +52,7 @@ func (s Scenario) FindingCount() (n int) {
 }
 
 // FailedChecks adds up those of the variants and of the search, a crash first. A skipped variant has not failed.
-func (s Summary) FailedChecks() (all []FailedCheck) {
+func (s Run) FailedChecks() (all []FailedCheck) {
 	var each []FailedCheck
 	for _, sc := range s.Scenarios {
 		if sc.Verdict != verify.SkippedRun {
@@ -75,7 +65,7 @@ func (s Summary) FailedChecks() (all []FailedCheck) {
 			each = append(each, c)
 		}
 	}
-	slices.SortStableFunc(each, func(a, b FailedCheck) int { return causesFirst(a.First, b.First) })
+	slices.SortStableFunc(each, func(a, b FailedCheck) int { return CausesFirst(a.First, b.First) })
 	for _, c := range each {
 		if i := indexOfCheck(all, c.First.Invariant); i >= 0 {
 			all[i].Findings += c.Findings
@@ -89,4 +79,15 @@ func (s Summary) FailedChecks() (all []FailedCheck) {
 
 func indexOfCheck(all []FailedCheck, name string) int {
 	return slices.IndexFunc(all, func(c FailedCheck) bool { return c.First.Invariant == name })
+}
+
+// WorseFirst compares two verdicts for sorting.
+func WorseFirst(a, b verify.Verdict) int {
+	switch a {
+	case b:
+		return 0
+	case verify.Worse(a, b):
+		return -1
+	}
+	return 1
 }

@@ -1,4 +1,4 @@
-package reports
+package summary
 
 import (
 	"encoding/json"
@@ -13,7 +13,7 @@ import (
 )
 
 // OfFirstRelease reports whether the first release saved the run: its policies had other names.
-func (s Summary) OfFirstRelease() bool {
+func (s Run) OfFirstRelease() bool {
 	return slices.ContainsFunc(s.Scenarios, func(sc Scenario) bool { return evidence.NameToday(sc.Policy) != sc.Policy })
 }
 

@@ -1,10 +1,12 @@
-// Package reports writes what a run found, for machines (summary.json,
-// junit.xml) and for people (summary.md, index.html, the closing table).
-package reports
+// Package summary holds what a run found, as summary.json saves it. The runner fills it in,
+// and package reports renders it.
+package summary
 
 import (
-	"cmp"
+	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -15,8 +17,8 @@ import (
 // Format of the runs that are saved today.
 const Format = 3
 
-// Summary is summary.json.
-type Summary struct {
+// Run is summary.json.
+type Run struct {
 	// Format is 0 in runs of formats 1 and 2.
 	Format   int            `json:"format,omitempty"`
 	Verdict  verify.Verdict `json:"verdict"`
@@ -41,27 +43,6 @@ type Summary struct {
 	Search *Search `json:"search,omitempty"`
 }
 
-// Infrastructure names the servers of a run and their versions.
-func Infrastructure(v infra.Versions) string {
-	if v == (infra.Versions{}) {
-		return "no infrastructure was started"
-	}
-	if v.RabbitMQ == "" {
-		return postgresName(v.Postgres)
-	}
-	return fmt.Sprintf("%s, RabbitMQ %s, Kafka %s", postgresName(v.Postgres), v.RabbitMQ, v.Kafka)
-}
-
-// origin says in Markdown how, and by which commit, the run was made.
-func (s Summary) origin() string {
-	servers := Infrastructure(s.Versions)
-	if s.NotRun != "" && s.Verdict == verify.Undecided {
-		servers = "interrupted before the servers were ready"
-	}
-	program := cmp.Or(s.Program, "a release that did not record its commit")
-	return Markdown(fmt.Sprintf("Seed %d, %.0f s, %s. Run by %s.", s.Seed, s.Seconds, servers, program))
-}
-
 // Scenario is the result of one scenario under one policy.
 type Scenario struct {
 	Name      string           `json:"name"`
@@ -73,8 +54,8 @@ type Scenario struct {
 	Guarantee string           `json:"guarantee"` // the row by which it was evaluated
 	Findings  []verify.Finding `json:"findings"`
 	Faults    []FaultResult    `json:"faults"`
-	Counts    Counts           `json:"counts"`
-	Latency   Latency          `json:"latency_ms"`
+	Counts    verify.Counts    `json:"counts"`
+	Latency   verify.Latency   `json:"latency_ms"` // of all emails; an undelivered one is written as -1
 	Measured  []Measurement    `json:"measured,omitempty"`
 	Command   string           `json:"command"` // runs this one again
 	// Outcomes are what the tables show, and Marketing the same for campaigns.
@@ -93,7 +74,7 @@ type Scenario struct {
 	// Settings are those that differ from the defaults. Runs up to 2d12db98 did not record them.
 	Settings []evidence.Setting `json:"settings,omitempty"`
 	// Invariants that evaluated it, with how many pieces of evidence each looked at.
-	Invariants []Checked             `json:"invariants"`
+	Invariants []verify.Checked      `json:"invariants"`
 	Queues     []evidence.QueueState `json:"queues,omitempty"`
 	Dir        string                `json:"dir"` // below the run's folder
 	// RetryDelays and MaxAttempts as the system under test had them.
@@ -116,18 +97,17 @@ type Scenario struct {
 	// First is the run beside other variants that had no verdict. This one then ran alone.
 	First *Scenario `json:"first,omitempty"`
 
-	chart   chart // for the page, from the history
-	anyKill bool  // also of a server, which Kills does not count
+	// Timeline is nil unless the history was evaluated and has an email. summary.json does not hold it.
+	Timeline *Timeline `json:"-"`
+
+	anyKill bool // also of a server, which Kills does not count
 }
 
 // Flood is the latency of the delivered tickets while at least Waiting marketing emails waited.
 type Flood struct {
-	Waiting int     `json:"waiting"`
-	Tickets Latency `json:"tickets_ms"`
+	Waiting int            `json:"waiting"`
+	Tickets verify.Latency `json:"tickets_ms"`
 }
-
-// Chart is what the page draws; summary.json does not hold it.
-func (s Scenario) Chart() any { return s.chart }
 
 type FaultResult struct {
 	Name    string                `json:"name"`
@@ -137,18 +117,50 @@ type FaultResult struct {
 	Reason  string                `json:"reason,omitempty"` // of a skip or a failure
 }
 
-type Counts = verify.Counts
-
-// Latency of all emails, as package verify counts it: an undelivered one is written
-// as -1.
-type Latency = verify.Latency
-
-type Checked = verify.Checked
-
 // Measurement is a figure that the scenario took beside its verdict.
 type Measurement struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit"`
 	Note  string  `json:"note,omitempty"`
+}
+
+// TicketP95 is a latency that a check has compared with a limit. Its times are in milliseconds.
+type TicketP95 struct {
+	Tickets int `json:"tickets"`
+	// Only says which tickets count, such as "that no fault touched". It is empty if all count that were not cancelled.
+	Only  string  `json:"only,omitempty"`
+	P95   float64 `json:"p95_ms"` // -1: too many tickets never arrived
+	Limit float64 `json:"limit_ms"`
+	// Slowest is the longest latency, and has no limit. It is -1 if a ticket never arrived, and 0 if it was not recorded.
+	Slowest float64 `json:"slowest_ms,omitempty"`
+}
+
+// LimitsAllTickets reports that the p95 with a limit excuses no timed ticket, as in the combined test.
+func (s Scenario) LimitsAllTickets() bool { return s.P95 != nil && s.P95.Only == "" }
+
+// PostfixLog counts the emails, marketing included, of a variant in which "unknown reconcile --postfix-log" ran.
+type PostfixLog struct {
+	// Found emails went from UNKNOWN to SENT, and SentAgain ones got another attempt by a proof of absence.
+	Found     int `json:"found"`
+	SentAgain int `json:"sent_again"`
+	// Unknown emails were still UNKNOWN at the end.
+	Unknown int `json:"unknown"`
+	// Required emails had to arrive exactly once, and ExactlyOnce of them did. Both are 0 if the policy or the
+	// faults allow anything else.
+	Required    int `json:"required"`
+	ExactlyOnce int `json:"exactly_once"`
+}
+
+// Read reads the summary.json of a run.
+func Read(dir string) (s Run, err error) {
+	path := filepath.Join(dir, "summary.json")
+	body, err := os.ReadFile(path)
+	if err != nil {
+		return s, fmt.Errorf("no finished run in %s: %w", dir, err)
+	}
+	if err := json.Unmarshal(body, &s); err != nil {
+		return s, fmt.Errorf("reading %s: %w", path, err)
+	}
+	return s, nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/apptest/record"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
@@ -39,7 +40,7 @@ type Application struct {
 	Say func(string)
 
 	mu               sync.Mutex // guards what follows
-	report           reports.Search
+	report           summary.Search
 	tried            map[string]bool
 	survived         int
 	found, undecided *failing[record.Schedule, apptest.Tried]
@@ -131,7 +132,7 @@ func (a *Application) count(t apptest.Tried, name string) (struck int) {
 	r := &a.report
 	r.Schedules, r.Emails, r.Faults = r.Schedules+1, r.Emails+t.Result.Arrived, r.Faults+struck
 	if why := t.Result.Alone; why != "" {
-		r.Repeated = append(r.Repeated, reports.Repeated{Schedule: name, First: verify.Finding{Verdict: verify.Undecided, Text: why}, Alone: t.Result.Verdict})
+		r.Repeated = append(r.Repeated, summary.Repeated{Schedule: name, First: verify.Finding{Verdict: verify.Undecided, Text: why}, Alone: t.Result.Verdict})
 	}
 	return struck
 }

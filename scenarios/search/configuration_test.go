@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -97,12 +97,12 @@ func TestEachGroupGetsEveryNumberOfAttemptsThatItsFaultsAllow(t *testing.T) {
 func TestShrinkingKeepsOnlyTheConfigurationThatMatters(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	search := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (reports.Scenario, error) {
+	search := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
 		_, err := s.Scenario("schedule")
 		if slices.Contains(s.Settings, "stated-rate") && len(s.Faults) > 0 {
 			return lost, err
 		}
-		return reports.Scenario{Verdict: verify.Pass}, err
+		return summary.Scenario{Verdict: verify.Pass}, err
 	}}
 	first := scenarios.Schedule{
 		Variant: "at-least-once", Attempts: 1, SharedAddresses: true, Settings: []string{"debug-log", "stated-rate"},

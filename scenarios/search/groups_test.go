@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -23,11 +23,11 @@ func searchWith(t *testing.T, s *Search, each, length time.Duration) (ran []scen
 		var mu sync.Mutex
 		s.Dir = t.TempDir()
 		s.Coverage = full() // as after many searches
-		s.execute = func(_ context.Context, schedule scenarios.Schedule, _ string) (reports.Scenario, error) {
+		s.execute = func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
 			_, err := schedule.Scenario("schedule")
-			result := reports.Scenario{Verdict: verify.Pass}
+			result := summary.Scenario{Verdict: verify.Pass}
 			for _, f := range schedule.Faults {
-				result.Faults = append(result.Faults, reports.FaultResult{Name: f.Name, Witness: "seen"})
+				result.Faults = append(result.Faults, summary.FaultResult{Name: f.Name, Witness: "seen"})
 			}
 			mu.Lock()
 			ran = append(ran, schedule)
@@ -115,11 +115,11 @@ func TestOnlyAGroupThatNeedsTheSweeperHasIt(t *testing.T) {
 func TestShrinkingDropsThresholdsThatDoNotMatter(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (reports.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
 		if len(s.Timers) > 0 {
 			return lost, nil
 		}
-		return reports.Scenario{Verdict: verify.Pass}, nil
+		return summary.Scenario{Verdict: verify.Pass}, nil
 	}}
 	plan := Plan{Planned: Coverage{}}
 	first := plan.Next()

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
@@ -54,18 +55,18 @@ func TestMonolithdTakesNoFaultFromThePipelineAndTheReportNamesEachTarget(t *test
 	for i, run := range report.Runs {
 		require.Equal(t, ran[i].Monolith, run.Target == "monolithd")
 	}
-	require.Contains(t, report.Line(), "29 ran on the pipeline and 4 on monolithd")
+	require.Contains(t, reports.SearchLine(&report), "29 ran on the pipeline and 4 on monolithd")
 }
 
 func TestAFailureOnMonolithdIsShrunkAndSavedForMonolithd(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Seed: 1, EveryGroup: true, AlsoMonolith: true, Coverage: Coverage{}}
-	s.execute = func(_ context.Context, schedule scenarios.Schedule, _ string) (reports.Scenario, error) {
+	s.execute = func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
 		_, err := schedule.Scenario("schedule")
 		if schedule.Monolith && hasFault(schedule, "killed-after-storing") {
 			return found(verify.Fail, "nothing-lost"), err
 		}
-		return reports.Scenario{Verdict: verify.Pass}, err
+		return summary.Scenario{Verdict: verify.Pass}, err
 	}
 	first, err := s.Run(t.Context(), 0)
 	require.NoError(t, err)

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -46,16 +46,16 @@ func TestAPairCountsOnlyIfTheSignalCameInsideTheOuterFault(t *testing.T) {
 func TestShrinkingKeepsTheOnePairThatMatters(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (reports.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
 		if _, err := s.Scenario("smaller"); err != nil {
-			return reports.Scenario{}, err
+			return summary.Scenario{}, err
 		}
 		if slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool {
 			return f.Name == "mail-service-stopped" && f.While == "rabbitmq-unreachable"
 		}) {
 			return lost, nil
 		}
-		return reports.Scenario{Verdict: verify.Pass}, nil
+		return summary.Scenario{Verdict: verify.Pass}, nil
 	}}
 	plan := Plan{Planned: Coverage{}, drawn: 1}
 	last, err := s.Shrink(t.Context(), &Found{Result: lost, Schedule: plan.Next()}, time.Hour, func(string) {})

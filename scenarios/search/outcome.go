@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // outcome is what one run of a schedule means for the search.
@@ -33,13 +33,13 @@ const (
 // judgedRun is a run's result with its outcome. The first finding of a run that failed is the reason.
 type judgedRun struct {
 	outcome outcome
-	result  reports.Scenario
+	result  summary.Scenario
 }
 
 // assurance is the check that a run can prove something.
 const assurance = "assurance"
 
-func judgeRun(result reports.Scenario, level strictness) judgedRun {
+func judgeRun(result summary.Scenario, level strictness) judgedRun {
 	failed, fails := asFailure(result, level)
 	switch {
 	case fails:
@@ -54,22 +54,22 @@ func judgeRun(result reports.Scenario, level strictness) judgedRun {
 
 // lacksCertainWitness reports a missing witness of a fault that always has one: a process did not end
 // properly, or marketing was not accepted.
-func lacksCertainWitness(r reports.Scenario) bool {
-	return slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool {
+func lacksCertainWitness(r summary.Scenario) bool {
+	return slices.ContainsFunc(r.Faults, func(f summary.FaultResult) bool {
 		return f.Witness == "" && certain(f.Name)
 	})
 }
 
 // isIdle reports a run that proves nothing only because a fault met no email.
-func isIdle(r reports.Scenario) bool {
-	lacksWitness := slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool { return f.Witness == "" })
-	hasIndeterminateFault := slices.ContainsFunc(r.Faults, func(f reports.FaultResult) bool { return f.Outcome == evidence.Indeterminate })
+func isIdle(r summary.Scenario) bool {
+	lacksWitness := slices.ContainsFunc(r.Faults, func(f summary.FaultResult) bool { return f.Witness == "" })
+	hasIndeterminateFault := slices.ContainsFunc(r.Faults, func(f summary.FaultResult) bool { return f.Outcome == evidence.Indeterminate })
 	hasOtherFinding := slices.ContainsFunc(r.Findings, func(f verify.Finding) bool { return f.Invariant != assurance })
 	return r.Verdict == verify.Invalid && lacksWitness && !lacksCertainWitness(r) && !hasIndeterminateFault && !hasOtherFinding
 }
 
 // failsRun reports whether f, a finding of r, makes that run fail.
-func failsRun(f verify.Finding, r reports.Scenario, level strictness) bool {
+func failsRun(f verify.Finding, r summary.Scenario, level strictness) bool {
 	if f.Verdict == verify.Fail {
 		return true
 	}
@@ -83,7 +83,7 @@ func failsRun(f verify.Finding, r reports.Scenario, level strictness) bool {
 
 // asFailure returns r as a failed run, and whether it fails any check. A breach matters more than a missed time
 // limit, so it becomes the first finding.
-func asFailure(r reports.Scenario, level strictness) (reports.Scenario, bool) {
+func asFailure(r summary.Scenario, level strictness) (summary.Scenario, bool) {
 	isBreach := func(f verify.Finding) bool { return f.Verdict == verify.Fail && !f.Limit }
 	if slices.ContainsFunc(r.Findings, isBreach) {
 		return failedBy(r, isBreach)
@@ -92,12 +92,12 @@ func asFailure(r reports.Scenario, level strictness) (reports.Scenario, bool) {
 }
 
 // asFailureOf is [asFailure] for one check.
-func asFailureOf(r reports.Scenario, check string, level strictness) (reports.Scenario, bool) {
+func asFailureOf(r summary.Scenario, check string, level strictness) (summary.Scenario, bool) {
 	return failedBy(r, func(f verify.Finding) bool { return f.Invariant == check && failsRun(f, r, level) })
 }
 
 // failedBy returns a copy of r that has failed because of the first finding that matches, and whether one matches.
-func failedBy(r reports.Scenario, matches func(verify.Finding) bool) (reports.Scenario, bool) {
+func failedBy(r summary.Scenario, matches func(verify.Finding) bool) (summary.Scenario, bool) {
 	failed, ok := withFirstFinding(r, matches)
 	if !ok {
 		return r, false
@@ -112,12 +112,12 @@ func failedBy(r reports.Scenario, matches func(verify.Finding) bool) (reports.Sc
 }
 
 // asHarnessError returns r with an error of the harness as its first finding, and whether it has one.
-func asHarnessError(r reports.Scenario) (reports.Scenario, bool) {
+func asHarnessError(r summary.Scenario) (summary.Scenario, bool) {
 	return withFirstFinding(r, func(f verify.Finding) bool { return f.Verdict == verify.HarnessError })
 }
 
 // withFirstFinding returns a copy of r that begins with the first finding that matches, and whether one matches.
-func withFirstFinding(r reports.Scenario, matches func(verify.Finding) bool) (reports.Scenario, bool) {
+func withFirstFinding(r summary.Scenario, matches func(verify.Finding) bool) (summary.Scenario, bool) {
 	at := slices.IndexFunc(r.Findings, matches)
 	if at < 0 {
 		return r, false

@@ -4,13 +4,13 @@ import (
 	"path/filepath"
 	"slices"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
 // noteTried needs s.mu.
-func (s *Search) noteTried(faults []reports.FaultResult) {
+func (s *Search) noteTried(faults []summary.FaultResult) {
 	if s.tried == nil {
 		s.tried = map[string]bool{}
 	}
@@ -22,14 +22,14 @@ func (s *Search) noteTried(faults []reports.FaultResult) {
 // Target names the system on which a schedule runs.
 func Target(s scenarios.Schedule) string {
 	if s.Monolith {
-		return reports.OnMonolith
+		return summary.OnMonolith
 	}
-	return reports.OnPipeline
+	return summary.OnPipeline
 }
 
 // noteRun needs s.mu.
 func (s *Search) noteRun(folder string, schedule scenarios.Schedule, verdict verify.Verdict) {
-	run := reports.SearchRun{
+	run := summary.SearchRun{
 		Schedule: folder, Target: Target(schedule), Variant: schedule.Variant, Verdict: verdict,
 		LogReader: schedule.Reconcile == scenarios.ByPostfixLog,
 	}
@@ -42,11 +42,11 @@ func (s *Search) noteRun(folder string, schedule scenarios.Schedule, verdict ver
 }
 
 // Report returns what the search has done so far.
-func (s *Search) Report() reports.Search {
+func (s *Search) Report() summary.Search {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.progress
-	r := reports.Search{
+	r := summary.Search{
 		Verdict: p.Verdict(), Schedules: p.Schedules, Idle: p.Idle, Undecided: p.Undecided, Emails: p.Emails, Faults: p.Faults,
 		Tried: []string{}, NotTried: []string{}, Coverage: s.Coverage.Table(s.Monolith), Repeated: s.repeated, Outcomes: p.Outcomes,
 		Runs: slices.Clone(s.runs),

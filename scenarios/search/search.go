@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -39,7 +39,7 @@ type Search struct {
 	Progress func(Progress)
 
 	// execute runs a schedule. Tests replace it.
-	execute func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error)
+	execute func(ctx context.Context, schedule scenarios.Schedule, dir string) (summary.Scenario, error)
 
 	hasRabbitMQ bool // RabbitMQ is among the servers
 
@@ -51,8 +51,8 @@ type Search struct {
 	found         *Found          // the first schedule that failed
 	harnessError  *Found          // the first schedule whose repeat ended with an error of the harness
 	tried         map[string]bool // faults that took effect
-	repeated      []reports.Repeated
-	runs          []reports.SearchRun
+	repeated      []summary.Repeated
+	runs          []summary.SearchRun
 	nextStart     time.Time // the earliest start of the next schedule that runs beside others
 }
 
@@ -93,7 +93,7 @@ func (p Progress) Verdict() verify.Verdict {
 // Found is a schedule under which the system breaks a promise.
 type Found struct {
 	Schedule scenarios.Schedule
-	Result   reports.Scenario
+	Result   summary.Scenario
 	Dir      string // of its evidence
 	// Failed of Runs runs of the schedule failed in the same way.
 	Failed, Runs int
@@ -106,7 +106,7 @@ func (f *Found) Check() string { return f.Result.Findings[0].Invariant }
 func New(on scenarios.Launcher) *Search {
 	return &Search{
 		Apart: customers / perSecond * time.Second / 2, hasRabbitMQ: on.Versions().RabbitMQ != "",
-		execute: func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, error) {
+		execute: func(ctx context.Context, schedule scenarios.Schedule, dir string) (summary.Scenario, error) {
 			return run(ctx, on, schedule, dir)
 		},
 	}
@@ -201,9 +201,9 @@ type trial struct {
 // repeatSuffix ends the name of a repeat's folder.
 const repeatSuffix = "-again"
 
-func (t trial) evidenceDir(result reports.Scenario) string { return filepath.Join(t.dir, result.Dir) }
+func (t trial) evidenceDir(result summary.Scenario) string { return filepath.Join(t.dir, result.Dir) }
 
-func (t trial) asFound(result reports.Scenario) *Found {
+func (t trial) asFound(result summary.Scenario) *Found {
 	return &Found{Schedule: t.schedule, Result: result, Dir: t.evidenceDir(result), Failed: 1, Runs: 1}
 }
 
@@ -271,7 +271,7 @@ func (s *Search) record(t trial, judged judgedRun) error {
 	folder := filepath.Base(t.dir)
 	s.noteRun(folder, t.schedule, result.Verdict)
 	if t.round == repeatRound {
-		s.repeated = append(s.repeated, reports.Repeated{Schedule: strings.TrimSuffix(folder, repeatSuffix), First: t.reason, Alone: result.Verdict})
+		s.repeated = append(s.repeated, summary.Repeated{Schedule: strings.TrimSuffix(folder, repeatSuffix), First: t.reason, Alone: result.Verdict})
 	}
 	var err error
 	switch judged.outcome {
@@ -332,7 +332,7 @@ func (p *Progress) add(t trial, judged judgedRun) {
 
 // recordUndecided keeps the evidence of an undecided trial. Once a repeat has ended with an error of the harness, it
 // returns an error, because the servers may be broken. It needs s.mu.
-func (s *Search) recordUndecided(t trial, result reports.Scenario) error {
+func (s *Search) recordUndecided(t trial, result summary.Scenario) error {
 	removeErr := s.keepUndecided(t.dir)
 	if s.progress.repeatVerdict != verify.HarnessError {
 		return removeErr
@@ -356,16 +356,16 @@ func (s *Search) keepUndecided(dir string) error {
 }
 
 // run runs one schedule and saves it beside its evidence.
-func run(ctx context.Context, on scenarios.Launcher, schedule scenarios.Schedule, dir string) (reports.Scenario, error) {
+func run(ctx context.Context, on scenarios.Launcher, schedule scenarios.Schedule, dir string) (summary.Scenario, error) {
 	scenario, err := schedule.Scenario("schedule")
 	if err != nil {
-		return reports.Scenario{}, err
+		return summary.Scenario{}, err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return reports.Scenario{}, fmt.Errorf("folder of a schedule: %w", err)
+		return summary.Scenario{}, fmt.Errorf("folder of a schedule: %w", err)
 	}
 	if err := writeJSON(filepath.Join(dir, FileName), schedule); err != nil {
-		return reports.Scenario{}, err
+		return summary.Scenario{}, err
 	}
 	runner := scenarios.Runner{
 		Launcher: on, Checks: scenarios.Checks, Dir: dir, Seed: schedule.Seed, Clock: evidence.Now, EndStalled: true,
@@ -374,11 +374,11 @@ func run(ctx context.Context, on scenarios.Launcher, schedule scenarios.Schedule
 	sum, err := runner.Run(ctx, []scenarios.Scenario{scenario})
 	switch {
 	case ctx.Err() != nil:
-		return reports.Scenario{}, nil // whoever stopped it knows why
+		return summary.Scenario{}, nil // whoever stopped it knows why
 	case err != nil:
-		return reports.Scenario{}, err
+		return summary.Scenario{}, err
 	case len(sum.Scenarios) == 0:
-		return reports.Scenario{}, errors.New("the schedule was not run")
+		return summary.Scenario{}, errors.New("the schedule was not run")
 	}
 	return sum.Scenarios[0], nil
 }
@@ -391,7 +391,7 @@ type silent struct{}
 
 func (silent) Begin(int, int, scenarios.Scenario, scenarios.Variant) {}
 func (silent) Status(scenarios.Status)                               {}
-func (silent) Done(reports.Scenario)                                 {}
+func (silent) Done(summary.Scenario)                                 {}
 
 // Save writes the schedule, and returns what happened as text.
 func (f *Found) Save(dir string) (string, error) {

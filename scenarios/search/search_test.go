@@ -14,8 +14,8 @@ import (
 
 	"mailproof/harness/evidence"
 	catalogue "mailproof/harness/faults"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
@@ -198,11 +198,11 @@ func TestShrinkingAimsTheFaultAtOneCustomer(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
 	lost.Findings[0].Key = "ticket:b2"
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (reports.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
 		if len(s.Faults) == 1 && s.Faults[0].Share == 0 && s.Faults[0].When == "" && s.Faults[0].After < s.Customers[0].At {
 			return lost, nil
 		}
-		return reports.Scenario{Verdict: verify.Pass}, nil
+		return summary.Scenario{Verdict: verify.Pass}, nil
 	}}
 	const second = scenarios.Duration(time.Second)
 	last, err := s.Shrink(t.Context(), &Found{Result: lost, Schedule: scenarios.Schedule{
@@ -244,15 +244,15 @@ func TestSearchFindsAScheduleAndMakesItSmaller(t *testing.T) {
 	var victim string
 	s := Search{
 		Dir: t.TempDir(), CoverageFile: t.TempDir() + "/coverage.json", Seed: 1, Parallel: 3, Coverage: Coverage{},
-		execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (reports.Scenario, error) {
+		execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
 			killed := slices.ContainsFunc(schedule.Faults, func(f scenarios.Scheduled) bool { return f.Name == "mail-service-killed" })
 			if killed && victim == "" {
 				victim = schedule.Customers[len(schedule.Customers)/2].ID
 			}
 			if !killed || !slices.ContainsFunc(schedule.Customers, func(b scenarios.Booking) bool { return b.ID == victim }) {
-				return reports.Scenario{Verdict: verify.Pass}, nil
+				return summary.Scenario{Verdict: verify.Pass}, nil
 			}
-			return reports.Scenario{Verdict: verify.Fail, Findings: []verify.Finding{{Invariant: "nothing-lost", Verdict: verify.Fail, Key: "ticket:" + victim}}}, nil
+			return summary.Scenario{Verdict: verify.Fail, Findings: []verify.Finding{{Invariant: "nothing-lost", Verdict: verify.Fail, Key: "ticket:" + victim}}}, nil
 		},
 	}
 	s.Parallel = 1 // execute has one victim
@@ -268,23 +268,23 @@ func TestSearchFindsAScheduleAndMakesItSmaller(t *testing.T) {
 	require.Equal(t, []int{repeats, repeats}, []int{found.Failed, found.Runs})
 }
 
-func found(verdict verify.Verdict, invariant string, faults ...reports.FaultResult) reports.Scenario {
-	return reports.Scenario{Verdict: verdict, Findings: []verify.Finding{{Invariant: invariant, Verdict: verdict}}, Faults: faults}
+func found(verdict verify.Verdict, invariant string, faults ...summary.FaultResult) summary.Scenario {
+	return summary.Scenario{Verdict: verdict, Findings: []verify.Finding{{Invariant: invariant, Verdict: verdict}}, Faults: faults}
 }
 
 func TestWhatIsUndecidedRunsAgainAlone(t *testing.T) {
 	t.Parallel()
-	unmet, unclean := reports.FaultResult{Name: "reply-lost"}, reports.FaultResult{Name: "mail-service-stopped"}
+	unmet, unclean := summary.FaultResult{Name: "reply-lost"}, summary.FaultResult{Name: "mail-service-stopped"}
 	for name, c := range map[string]struct {
-		first, again reports.Scenario
+		first, again summary.Scenario
 		found        bool
 		runs         int
 	}{
 		"an endless loop":             {found(verify.Undecided, "comes-to-rest"), found(verify.Undecided, "comes-to-rest"), true, 2},
 		"an unclean end":              {found(verify.Invalid, assurance, unclean), found(verify.Invalid, assurance, unclean), true, 2},
-		"slow beside others":          {found(verify.Undecided, "comes-to-rest"), reports.Scenario{Verdict: verify.Pass}, false, 2},
+		"slow beside others":          {found(verify.Undecided, "comes-to-rest"), summary.Scenario{Verdict: verify.Pass}, false, 2},
 		"late while others were busy": {found(verify.Invalid, "on-time"), found(verify.Invalid, "on-time"), false, 2},
-		"a fault that met no email":   {found(verify.Invalid, assurance, unmet), reports.Scenario{}, false, 1},
+		"a fault that met no email":   {found(verify.Invalid, assurance, unmet), summary.Scenario{}, false, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -292,7 +292,7 @@ func TestWhatIsUndecidedRunsAgainAlone(t *testing.T) {
 				runs := 0
 				s := Search{
 					Dir: t.TempDir(), CoverageFile: t.TempDir() + "/coverage.json", Coverage: Coverage{},
-					execute: func(context.Context, scenarios.Schedule, string) (reports.Scenario, error) {
+					execute: func(context.Context, scenarios.Schedule, string) (summary.Scenario, error) {
 						time.Sleep(time.Minute)
 						if runs++; runs == 1 {
 							return c.first, nil
@@ -325,12 +325,12 @@ func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Coverage: Coverage{}}
 	s.CoverageFile = filepath.Join(s.Dir, "coverage.json")
-	s.execute = func(_ context.Context, _ scenarios.Schedule, dir string) (reports.Scenario, error) {
+	s.execute = func(_ context.Context, _ scenarios.Schedule, dir string) (summary.Scenario, error) {
 		if time.Sleep(time.Minute); filepath.Base(dir) == "0002" {
 			return found(verify.Invalid, "on-time"), nil
 		}
-		return reports.Scenario{
-			Verdict: verify.Pass, Faults: []reports.FaultResult{{Name: "reply-lost", Witness: "seen"}, {Name: "reply-late"}},
+		return summary.Scenario{
+			Verdict: verify.Pass, Faults: []summary.FaultResult{{Name: "reply-lost", Witness: "seen"}, {Name: "reply-late"}},
 			Outcomes: verify.Outcomes{Confirmed: 1, Delivered: 1}, Marketing: verify.Outcomes{Confirmed: 2, Cancelled: 2},
 		}, nil
 	}
@@ -344,14 +344,14 @@ func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
 	require.Equal(t, verify.Outcomes{Confirmed: 3 * passed, Delivered: passed, Cancelled: 2 * passed}, r.Outcomes)
 	require.Equal(t, []string{"reply-lost"}, r.Tried)
 	require.Len(t, r.NotTried, len(scenarios.ScheduledFaults(false))-1)
-	require.Equal(t, []reports.Repeated{{Schedule: "0002", First: found(verify.Invalid, "on-time").Findings[0], Alone: verify.Pass}}, r.Repeated)
+	require.Equal(t, []summary.Repeated{{Schedule: "0002", First: found(verify.Invalid, "on-time").Findings[0], Alone: verify.Pass}}, r.Repeated)
 }
 
 func TestTheReportOfAFailedSearchHasItsChecksAndItsEvidence(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Coverage: Coverage{}}
 	s.CoverageFile = filepath.Join(s.Dir, "coverage.json")
-	s.execute = func(context.Context, scenarios.Schedule, string) (reports.Scenario, error) {
+	s.execute = func(context.Context, scenarios.Schedule, string) (summary.Scenario, error) {
 		result := found(verify.Fail, verify.NoCrash)
 		result.Dir = "variant"
 		return result, nil
@@ -369,10 +369,10 @@ func TestSchedulesStartApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, starts := time.Now(), make(chan time.Duration, 100)
 		s := Search{Dir: t.TempDir(), Coverage: Coverage{}, Parallel: 3, Apart: 4 * time.Second}
-		s.execute = func(context.Context, scenarios.Schedule, string) (reports.Scenario, error) {
+		s.execute = func(context.Context, scenarios.Schedule, string) (summary.Scenario, error) {
 			starts <- time.Since(began)
 			time.Sleep(time.Minute)
-			return reports.Scenario{Verdict: verify.Pass}, nil
+			return summary.Scenario{Verdict: verify.Pass}, nil
 		}
 		_, err := s.Run(t.Context(), 30*time.Second)
 		require.NoError(t, err)
@@ -383,10 +383,10 @@ func TestSchedulesStartApart(t *testing.T) {
 func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 	t.Parallel()
 	flaky := 0
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (reports.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
 		if len(schedule.Faults) == 0 {
 			if flaky++; flaky%3 != 0 {
-				return reports.Scenario{Verdict: verify.Pass}, nil
+				return summary.Scenario{Verdict: verify.Pass}, nil
 			}
 		}
 		return found(verify.Fail, "nothing-lost"), nil
@@ -401,18 +401,18 @@ func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 
 func TestASearchWhoseFaultsProvedNothingDoesNotPass(t *testing.T) {
 	t.Parallel()
-	for want, result := range map[verify.Verdict]reports.Scenario{
+	for want, result := range map[verify.Verdict]summary.Scenario{
 		verify.Pass:         {Verdict: verify.Pass},
-		verify.Undecided:    found(verify.Invalid, assurance, reports.FaultResult{Name: "reply-lost"}),
-		verify.Invalid:      found(verify.Invalid, assurance, reports.FaultResult{Name: "kafka-killed", Outcome: evidence.Indeterminate}),
+		verify.Undecided:    found(verify.Invalid, assurance, summary.FaultResult{Name: "reply-lost"}),
+		verify.Invalid:      found(verify.Invalid, assurance, summary.FaultResult{Name: "kafka-killed", Outcome: evidence.Indeterminate}),
 		verify.HarnessError: found(verify.HarnessError, "harness"),
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := Search{
 				Dir: t.TempDir(), Coverage: Coverage{},
-				execute: func(_ context.Context, s scenarios.Schedule, _ string) (reports.Scenario, error) {
+				execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
 					if time.Sleep(time.Minute); len(s.Faults) == 0 {
-						return reports.Scenario{Verdict: verify.Pass}, nil
+						return summary.Scenario{Verdict: verify.Pass}, nil
 					}
 					return result, nil
 				},
@@ -454,7 +454,7 @@ func TestTheScheduleThatFailsMostReliablyIsReported(t *testing.T) {
 		"neither fails again":       {faults: 0, failed: 2, runs: 4},
 	} {
 		smallerRuns := 0
-		s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (reports.Scenario, error) {
+		s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
 			fails := c.originalFails
 			if len(schedule.Faults) == 0 {
 				smallerRuns++
@@ -463,7 +463,7 @@ func TestTheScheduleThatFailsMostReliablyIsReported(t *testing.T) {
 			if fails {
 				return found(verify.Fail, "on-time"), nil
 			}
-			return reports.Scenario{Verdict: verify.Pass}, nil
+			return summary.Scenario{Verdict: verify.Pass}, nil
 		}}
 		original := scenarios.Schedule{Faults: []scenarios.Scheduled{{Name: "reply-lost"}}}
 		got, err := s.Shrink(t.Context(), &Found{Schedule: original, Result: found(verify.Fail, "on-time"), Failed: 1, Runs: 1}, time.Hour, func(string) {})
@@ -474,7 +474,7 @@ func TestTheScheduleThatFailsMostReliablyIsReported(t *testing.T) {
 
 func TestALostEmailIsReportedBeforeAMissedTimeLimit(t *testing.T) {
 	t.Parallel()
-	result := reports.Scenario{Findings: []verify.Finding{
+	result := summary.Scenario{Findings: []verify.Finding{
 		{Invariant: "on-time", Verdict: verify.Fail, Limit: true}, {Invariant: "nothing-lost", Verdict: verify.Fail},
 	}}
 	failed, fails := asFailure(result, lenient)

@@ -8,21 +8,21 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
 // Shrink makes a schedule smaller for as long as the same check fails. It returns the schedule that fails most
 // reliably, which may be the original. A quarter of limit is left to find that out.
 func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say func(string)) (*Found, error) {
-	type state = failing[scenarios.Schedule, reports.Scenario]
-	last, err := shrinker[scenarios.Schedule, reports.Scenario]{
+	type state = failing[scenarios.Schedule, summary.Scenario]
+	last, err := shrinker[scenarios.Schedule, summary.Scenario]{
 		dir: s.Dir,
 		candidates: func(now state) []scenarios.Schedule {
 			return candidates(&Found{Schedule: now.schedule, Result: now.result})
 		},
-		run: func(ctx context.Context, schedule scenarios.Schedule, dir string) (reports.Scenario, bool, error) {
+		run: func(ctx context.Context, schedule scenarios.Schedule, dir string) (summary.Scenario, bool, error) {
 			result, err := s.execute(ctx, schedule, dir)
 			if err != nil {
 				return result, false, err
@@ -33,7 +33,7 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say 
 		atOnce: func(now state, schedule scenarios.Schedule) int {
 			return s.atOnce(&Found{Result: now.result}, schedule)
 		},
-		seconds: func(r reports.Scenario) float64 { return r.Seconds },
+		seconds: func(r summary.Scenario) float64 { return r.Seconds },
 	}.shrink(ctx, state{schedule: f.Schedule, result: f.Result, failed: f.Failed, runs: f.Runs}, limit, say)
 	if last.dir != "" {
 		f = &Found{Schedule: last.schedule, Result: last.result, Dir: filepath.Join(last.dir, last.result.Dir)}

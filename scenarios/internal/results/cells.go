@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 )
@@ -35,7 +36,7 @@ func number(n int) string {
 	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
 }
 
-func p95(p *reports.TicketP95) string {
+func p95(p *summary.TicketP95) string {
 	switch {
 	case p == nil:
 		return "–"
@@ -46,7 +47,7 @@ func p95(p *reports.TicketP95) string {
 }
 
 // remarks are the figures of a variant for which the tables have no column.
-func remarks(sc reports.Scenario) string {
+func remarks(sc summary.Scenario) string {
 	var parts []string
 	count := func(what string, n int) {
 		if n > 0 {
@@ -60,7 +61,7 @@ func remarks(sc reports.Scenario) string {
 	if sc.Marketing.Confirmed > 0 {
 		parts = append(parts, fmt.Sprintf("marketing emails: %s of %s delivered", number(sc.Marketing.Delivered), number(sc.Marketing.Confirmed)))
 	}
-	if assertions := (reports.Summary{Scenarios: []reports.Scenario{sc}}).Assertions(); sc.P95 != nil && len(assertions) > 0 {
+	if assertions := reports.Assertions(summary.Run{Scenarios: []summary.Scenario{sc}}); sc.P95 != nil && len(assertions) > 0 {
 		latency := assertions[len(assertions)-1]
 		parts = append(parts, fmt.Sprintf("%s: %s (limit: %s)", latency.Name, latency.Value, latency.Limit))
 	} else if f := sc.Flood; f != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"slices"
 
+	"mailproof/harness/summary"
 	"mailproof/reports"
 )
 
@@ -22,9 +23,9 @@ func (s section) combined() []row {
 // combinedOutsideGates has the results of the combined test that no gate has judged, as results of its criterion.
 func (s section) combinedOutsideGates() (rows []row) {
 	for _, r := range s.combined() {
-		judges := func(c reports.Criterion) bool { return c.ID == combinedID && slices.Contains(c.Variants, r.What) }
+		judges := func(c summary.Criterion) bool { return c.ID == combinedID && slices.Contains(c.Variants, r.What) }
 		if r.Run.Gate == nil || !slices.ContainsFunc(r.Run.Gate.Criteria, judges) {
-			rows = append(rows, row{ID: combinedID, Verdict: r.Verdict, Figure: r.What + ": " + r.Result.Line(), Run: r.Run})
+			rows = append(rows, row{ID: combinedID, Verdict: r.Verdict, Figure: r.What + ": " + reports.VariantLine(r.Result), Run: r.Run})
 		}
 	}
 	return rows
@@ -35,9 +36,9 @@ func (p page) Combined() []row { return p.rows(section.combined) }
 
 // Assertions cover all runs of the combined test.
 func (p page) Assertions() []reports.Assertion {
-	var sum reports.Summary
+	var sum summary.Run
 	for _, r := range p.Combined() {
 		sum.Scenarios = append(sum.Scenarios, r.Result)
 	}
-	return sum.Assertions()
+	return reports.Assertions(sum)
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // plainCriterion says in plain words what an acceptance criterion asks, and reads the one figure that
@@ -15,7 +15,7 @@ import (
 type plainCriterion struct {
 	id, text string
 	// read gets the variants that decided the criterion in one run.
-	read func(variants []reports.Scenario) reading
+	read func(variants []summary.Scenario) reading
 }
 
 // reading is a figure beside its limit. The zero value means that the run lacks the figure.
@@ -86,7 +86,7 @@ func (p page) criterionRows(id string) (rows []row) {
 	return rows
 }
 
-func duplicates(variants []reports.Scenario) reading {
+func duplicates(variants []summary.Scenario) reading {
 	var copies, delivered int
 	for _, v := range variants {
 		copies += v.Counts.Duplicates
@@ -98,7 +98,7 @@ func duplicates(variants []reports.Scenario) reading {
 	return reading{fmt.Sprintf("duplicates: %d in %d emails", copies, delivered), "none allowed", float64(copies)}
 }
 
-func quorumQueues(variants []reports.Scenario) reading {
+func quorumQueues(variants []summary.Scenario) reading {
 	var quorum, all int
 	for _, v := range variants {
 		for _, q := range v.Queues {
@@ -114,7 +114,7 @@ func quorumQueues(variants []reports.Scenario) reading {
 	return reading{fmt.Sprintf("%d of %d queues", quorum, all), "all", float64(all - quorum)}
 }
 
-func lostAfterKills(variants []reports.Scenario) reading {
+func lostAfterKills(variants []summary.Scenario) reading {
 	var lost, kills, copies int
 	for _, v := range variants {
 		lost += v.Counts.Lost
@@ -129,14 +129,14 @@ func lostAfterKills(variants []reports.Scenario) reading {
 	return reading{figure, "no loss; duplicates only under `at-least-once`", float64(lost) + tieBreak}
 }
 
-func attemptsWhenRejected(variants []reports.Scenario) reading {
+func attemptsWhenRejected(variants []summary.Scenario) reading {
 	if len(variants) == 0 {
 		return reading{}
 	}
 	return attempts(measured(variants, "attempts per email"), variants[0].MaxAttempts)
 }
 
-func attemptsWhenPermanent(variants []reports.Scenario) reading {
+func attemptsWhenPermanent(variants []summary.Scenario) reading {
 	return attempts(measured(variants, "attempts per email with a permanent error"), 1)
 }
 
@@ -148,7 +148,7 @@ func attempts(values []float64, want int) reading {
 	return reading{fmt.Sprintf("attempts per email: %.3g", got), fmt.Sprint("exactly ", want), math.Abs(got - float64(want))}
 }
 
-func ticketLatency(variants []reports.Scenario) reading {
+func ticketLatency(variants []summary.Scenario) reading {
 	const limit = "below 5 s"
 	values := measured(variants, "tickets in the flood, to SENT, p95")
 	switch {
@@ -161,7 +161,7 @@ func ticketLatency(variants []reports.Scenario) reading {
 	}
 }
 
-func cpuInOutage(variants []reports.Scenario) reading {
+func cpuInOutage(variants []summary.Scenario) reading {
 	values := measured(variants, "notifyd CPU, server down", "notifyd CPU, connections refused")
 	if len(values) == 0 {
 		return reading{}
@@ -171,7 +171,7 @@ func cpuInOutage(variants []reports.Scenario) reading {
 }
 
 // measured returns the values that the variants have under these names.
-func measured(variants []reports.Scenario, names ...string) (values []float64) {
+func measured(variants []summary.Scenario, names ...string) (values []float64) {
 	for _, v := range variants {
 		for _, m := range v.Measured {
 			if slices.Contains(names, m.Name) {
@@ -183,8 +183,8 @@ func measured(variants []reports.Scenario, names ...string) (values []float64) {
 }
 
 // decidedBy returns the variants of the run that decided a criterion.
-func (r *run) decidedBy(c reports.Criterion) []reports.Scenario {
-	return slices.DeleteFunc(slices.Clone(r.Scenarios), func(sc reports.Scenario) bool {
+func (r *run) decidedBy(c summary.Criterion) []summary.Scenario {
+	return slices.DeleteFunc(slices.Clone(r.Scenarios), func(sc summary.Scenario) bool {
 		return !slices.Contains(c.Variants, sc.Name+"/"+sc.Policy)
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"text/template"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/internal/plainwords"
 	"mailproof/internal/visible"
 	"mailproof/reports"
 )
@@ -105,16 +105,16 @@ func appendNew(list []string, s string) []string {
 }
 
 // note says why a variant did not pass, and why it was repeated. mark stands for the note in a table's cell.
-func note(sc reports.Scenario) (mark, text string) {
+func note(sc summary.Scenario) (mark, text string) {
 	var marks, parts []string
 	if len(sc.Findings) > 0 {
 		marks = append(marks, "finding")
 		first := sc.Findings[0]
-		parts = append(parts, plainwords.Check(first.Invariant)+": "+first.Text)
+		parts = append(parts, reports.CheckName(first.Invariant)+": "+first.Text)
 	}
 	if sc.First != nil {
 		marks = append(marks, "repeated alone")
-		parts = append(parts, sc.FirstRun())
+		parts = append(parts, reports.FirstRun(sc))
 	}
 	return strings.Join(marks, ", "), strings.Join(parts, "; ")
 }

@@ -10,25 +10,26 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
 
 // complete is a run in which every criterion and every specified variant has passed.
-func complete(id, postgres string) reports.Summary {
-	sum := reports.Summary{
-		RunID: id, Verdict: verify.Pass, Seed: 41, Program: "mailproof 0123abcd, go1.26.8", Gate: &reports.Gate{},
+func complete(id, postgres string) summary.Run {
+	sum := summary.Run{
+		RunID: id, Verdict: verify.Pass, Seed: 41, Program: "mailproof 0123abcd, go1.26.8", Gate: &summary.Gate{},
 		Versions: infra.Versions{Postgres: postgres, RabbitMQ: "4.0.5", Kafka: "4.3.1"},
 	}
 	for _, c := range scenarios.Criteria() {
-		sum.Gate.Criteria = append(sum.Gate.Criteria, reports.Criterion{ID: c.ID, Verdict: verify.Pass, Figure: "figure of " + c.ID})
+		sum.Gate.Criteria = append(sum.Gate.Criteria, summary.Criterion{ID: c.ID, Verdict: verify.Pass, Figure: "figure of " + c.ID})
 	}
 	for _, s := range specifiedScenarios() {
 		for _, v := range s.Variants {
-			sum.Scenarios = append(sum.Scenarios, reports.Scenario{
+			sum.Scenarios = append(sum.Scenarios, summary.Scenario{
 				Name: s.Name, Policy: v.Name(), Verdict: verify.Pass,
-				Outcomes: verify.Outcomes{Confirmed: 330, Delivered: 330}, Counts: reports.Counts{Unknown: 78},
+				Outcomes: verify.Outcomes{Confirmed: 330, Delivered: 330}, Counts: verify.Counts{Unknown: 78},
 			})
 		}
 	}
@@ -36,7 +37,7 @@ func complete(id, postgres string) reports.Summary {
 }
 
 // pageOf saves the runs, and writes their page over an earlier one.
-func pageOf(t *testing.T, runs ...reports.Summary) (string, error) {
+func pageOf(t *testing.T, runs ...summary.Run) (string, error) {
 	t.Helper()
 	var dirs []string
 	for _, sum := range runs {
@@ -54,7 +55,7 @@ func pageOf(t *testing.T, runs ...reports.Summary) (string, error) {
 func TestTheSetsOfServersShareTheTables(t *testing.T) {
 	t.Parallel()
 	debian := complete("20261231-075059-41", "15.18 (Debian 15.18-0+deb12u1)")
-	debian.Scenarios = append(debian.Scenarios, reports.Scenario{Name: "shutdown", Policy: "at-most-once", Verdict: verify.Pass})
+	debian.Scenarios = append(debian.Scenarios, summary.Scenario{Name: "shutdown", Policy: "at-most-once", Verdict: verify.Pass})
 	page, err := pageOf(t, complete("20261230-235959-41", "16.4"), debian, debian)
 	require.NoError(t, err)
 	require.Contains(t, page, "| 10 of 10 passed | 8 of 8 passed | – |")
@@ -68,10 +69,10 @@ func TestTheSetsOfServersShareTheTables(t *testing.T) {
 }
 
 // withMeasurement lets one variant, which has only this measurement, decide a criterion.
-func withMeasurement(sum reports.Summary, criterion int, name string, value float64) reports.Summary {
+func withMeasurement(sum summary.Run, criterion int, name string, value float64) summary.Run {
 	sum.Gate.Criteria[criterion].Variants = append(sum.Gate.Criteria[criterion].Variants, name+"/policy")
-	sum.Scenarios = append(sum.Scenarios, reports.Scenario{
-		Name: name, Policy: "policy", Verdict: verify.Pass, MaxAttempts: 4, Measured: []reports.Measurement{{Name: name, Value: value}},
+	sum.Scenarios = append(sum.Scenarios, summary.Scenario{
+		Name: name, Policy: "policy", Verdict: verify.Pass, MaxAttempts: 4, Measured: []summary.Measurement{{Name: name, Value: value}},
 	})
 	return sum
 }
@@ -79,17 +80,17 @@ func withMeasurement(sum reports.Summary, criterion int, name string, value floa
 func TestThePageOpensWithEachRunOfTheCombinedTestAndTheirWorstVerdict(t *testing.T) {
 	t.Parallel()
 	gate := complete("a", "16.4")
-	gate.Scenarios = append(gate.Scenarios, reports.Scenario{
+	gate.Scenarios = append(gate.Scenarios, summary.Scenario{
 		Name: "whole-flood", Policy: "idempotent-http", Verdict: verify.Pass,
-		Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 9}, P95: &reports.TicketP95{Tickets: 9, P95: 700, Limit: 5000},
+		Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 9}, P95: &summary.TicketP95{Tickets: 9, P95: 700, Limit: 5000},
 	})
 	chaos := complete("b", "16.4")
 	chaos.Gate = nil
-	chaos.Scenarios = []reports.Scenario{{Name: "smtp-rejects-all", Policy: "at-least-once", Verdict: verify.Fail}, {
-		Name: "whole-flood", Policy: "at-most-once", Verdict: verify.Fail, Kills: 4, P95: &reports.TicketP95{Tickets: 9, P95: 900, Limit: 5000},
+	chaos.Scenarios = []summary.Scenario{{Name: "smtp-rejects-all", Policy: "at-least-once", Verdict: verify.Fail}, {
+		Name: "whole-flood", Policy: "at-most-once", Verdict: verify.Fail, Kills: 4, P95: &summary.TicketP95{Tickets: 9, P95: 900, Limit: 5000},
 		Outcomes:   verify.Outcomes{Confirmed: 421, Delivered: 400, Cancelled: 20, Lost: 1, Duplicates: 1, Forbidden: 1, LostReplies: 5},
 		Marketing:  verify.Outcomes{Confirmed: 50_000, Delivered: 49_990, Alerted: 10, Duplicates: 2, Forbidden: 2, LostReplies: 70},
-		PostfixLog: &reports.PostfixLog{Required: 50_394, ExactlyOnce: 50_380},
+		PostfixLog: &summary.PostfixLog{Required: 50_394, ExactlyOnce: 50_380},
 	}}
 	page, err := pageOf(t, gate, chaos)
 	require.ErrorIs(t, err, errNotAllPassed)
@@ -116,8 +117,8 @@ func TestThePageHasTheWorstFigureOfEachCriterion(t *testing.T) {
 	first = withMeasurement(first, 4, "attempts per email with a permanent error", 1)
 	first = withMeasurement(first, 7, "notifyd CPU, server down", 4.2)
 	first = withMeasurement(first, 7, "notifyd CPU, connections refused", 4.6)
-	first.Scenarios = append(first.Scenarios, reports.Scenario{
-		Name: "counted", Policy: "policy", Verdict: verify.Pass, Kills: 26, Counts: reports.Counts{Delivered: 595, Duplicates: 2, Lost: 1},
+	first.Scenarios = append(first.Scenarios, summary.Scenario{
+		Name: "counted", Policy: "policy", Verdict: verify.Pass, Kills: 26, Counts: verify.Counts{Delivered: 595, Duplicates: 2, Lost: 1},
 		Queues: []evidence.QueueState{{Type: "quorum"}, {Type: "classic"}},
 	})
 	for i := range 3 {
@@ -147,18 +148,18 @@ func TestThePageHasTheWorstFigureOfEachCriterion(t *testing.T) {
 
 func TestALossIsWorseThanDuplicates(t *testing.T) {
 	t.Parallel()
-	badness := func(c reports.Counts) float64 {
-		return lostAfterKills([]reports.Scenario{{Kills: 1, Counts: c}}).badness
+	badness := func(c verify.Counts) float64 {
+		return lostAfterKills([]summary.Scenario{{Kills: 1, Counts: c}}).badness
 	}
 	require.IsIncreasing(t, []float64{
-		badness(reports.Counts{Duplicates: 102}), badness(reports.Counts{Duplicates: 105}), badness(reports.Counts{Lost: 1}),
+		badness(verify.Counts{Duplicates: 102}), badness(verify.Counts{Duplicates: 105}), badness(verify.Counts{Lost: 1}),
 	})
 }
 
 func TestDiagnosticsStayOutOfTheTables(t *testing.T) {
 	t.Parallel()
 	sum := complete("a", "16.4")
-	sum.Scenarios[0].First = &reports.Scenario{Verdict: verify.Invalid, Findings: []verify.Finding{{Invariant: "on-time", Text: "claimed late"}}}
+	sum.Scenarios[0].First = &summary.Scenario{Verdict: verify.Invalid, Findings: []verify.Finding{{Invariant: "on-time", Text: "claimed late"}}}
 	page, err := pageOf(t, sum)
 	require.NoError(t, err)
 	require.Contains(t, page, "**pass**; [repeated alone](#notes) |")
@@ -172,7 +173,7 @@ func TestALaterPassHidesNoFailure(t *testing.T) {
 	failed.Gate.Criteria[0].Verdict = verify.Invalid
 	failed.Scenarios[0].Verdict = verify.Fail
 	failed.Scenarios[0].Findings = []verify.Finding{{Invariant: "nothing-lost", Text: "a | <b>"}}
-	failed.Scenarios = append(failed.Scenarios, reports.Scenario{Name: "shutdown", Policy: "at-most-once", Verdict: verify.Fail})
+	failed.Scenarios = append(failed.Scenarios, summary.Scenario{Name: "shutdown", Policy: "at-most-once", Verdict: verify.Fail})
 	page, err := pageOf(t, failed, complete("b", "16.4"))
 	require.ErrorIs(t, err, errNotAllPassed)
 	require.Contains(t, page, "| 9 of 10 passed; **AC1 invalid** | 7 of 8 passed; **T6.1 fail** | 0 of 1 passed; **shutdown/at-most-once fail** |")
@@ -198,11 +199,11 @@ func TestWhatWasNotRunIsNoPass(t *testing.T) {
 
 func TestARunWithoutItsOriginLeavesThePageAsItIs(t *testing.T) {
 	t.Parallel()
-	for cause, change := range map[string]func(*reports.Summary){
-		"does not name its commit": func(s *reports.Summary) { s.Program = "mailproof (devel), go1.26.8" },
-		"names no servers":         func(s *reports.Summary) { s.Versions = infra.Versions{} },
-		"no port was free":         func(s *reports.Summary) { s.NotRun = "no port was free" },
-		"a later release":          func(s *reports.Summary) { s.Format = reports.Format + 1 },
+	for cause, change := range map[string]func(*summary.Run){
+		"does not name its commit": func(s *summary.Run) { s.Program = "mailproof (devel), go1.26.8" },
+		"names no servers":         func(s *summary.Run) { s.Versions = infra.Versions{} },
+		"no port was free":         func(s *summary.Run) { s.NotRun = "no port was free" },
+		"a later release":          func(s *summary.Run) { s.Format = summary.Format + 1 },
 	} {
 		sum := complete("b", "16.4")
 		change(&sum)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/internal/runid"
 	"mailproof/reports"
 	"mailproof/scenarios"
 )
@@ -23,13 +23,13 @@ const notRun verify.Verdict = "not run"
 
 // run is a saved run with the commit that made it.
 type run struct {
-	reports.Summary
+	summary.Run
 	Commit string
 	Number int // by which the page's tables refer to it
 }
 
 // Date is the day on which the run began.
-func (r *run) Date() string { return runid.Date(r.RunID) }
+func (r *run) Date() string { return reports.RunDate(r.RunID) }
 
 // row is one result of a criterion or of a variant.
 type row struct {
@@ -37,11 +37,11 @@ type row struct {
 	What    string // the criterion's text, or the variant's name
 	Verdict verify.Verdict
 	Figure  string
-	Result  reports.Scenario // zero unless the row is of a variant that ran
+	Result  summary.Scenario // zero unless the row is of a variant that ran
 	Run     *run             // nil if Verdict is notRun
 	// Note holds a variant's diagnostics, which would not fit a cell. Mark refers to it there.
 	Mark, Note string
-	variants   []reports.Scenario // that decided a criterion
+	variants   []summary.Scenario // that decided a criterion
 }
 
 // section is all runs on one set of servers.
@@ -77,13 +77,13 @@ func readSections(dirs []string) ([]section, error) {
 var programPattern = regexp.MustCompile(`^mailproof (.+), go[^,]+$`)
 
 func readRun(dir string) (*run, error) {
-	sum, err := reports.Read(dir)
+	sum, err := summary.Read(dir)
 	if err != nil {
 		return nil, err
 	}
 	program := programPattern.FindStringSubmatch(sum.Program)
 	switch {
-	case sum.Format > reports.Format:
+	case sum.Format > summary.Format:
 		return nil, fmt.Errorf("%s: a later release saved it, in format %d", dir, sum.Format)
 	case sum.NotRun != "":
 		return nil, fmt.Errorf("%s has no results: %s", dir, sum.NotRun)
@@ -92,7 +92,7 @@ func readRun(dir string) (*run, error) {
 	case program == nil || program[1] == "(devel)":
 		return nil, fmt.Errorf("%s does not name its commit: run again after \"make build\" in a clone", dir)
 	}
-	return &run{Summary: sum, Commit: program[1]}, nil
+	return &run{Run: sum, Commit: program[1]}, nil
 }
 
 // Servers leaves out the name of Postgres' package, as in "15.18 (Debian 15.18-0+deb12u1)".
@@ -113,7 +113,7 @@ func (s section) Criteria() (rows []row) {
 			}
 			for _, c := range r.Gate.Criteria {
 				if c.ID == want.ID {
-					rows = append(rows, row{ID: c.ID, What: want.Text, Verdict: c.Verdict, Figure: c.Said(), Run: r, variants: r.decidedBy(c)})
+					rows = append(rows, row{ID: c.ID, What: want.Text, Verdict: c.Verdict, Figure: reports.Said(c), Run: r, variants: r.decidedBy(c)})
 				}
 			}
 		}
@@ -167,7 +167,7 @@ func (s section) Others() []row {
 	})
 	for _, r := range s.Runs {
 		if r.Search != nil {
-			rows = append(rows, row{What: "search", Verdict: r.Search.Verdict, Figure: r.Search.Line(), Run: r})
+			rows = append(rows, row{What: "search", Verdict: r.Search.Verdict, Figure: reports.SearchLine(r.Search), Run: r})
 		}
 	}
 	return rows

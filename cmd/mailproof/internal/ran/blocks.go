@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"mailproof/reports"
+	"mailproof/harness/summary"
 )
 
 // Blocks is a build with a counter for each block of statements.
@@ -108,16 +108,16 @@ func number(digits []byte) int {
 }
 
 // Report returns what has run so far, and the same as a profile for "go tool cover".
-func (b *Blocks) Report() (code *reports.Code, profile []byte, err error) {
+func (b *Blocks) Report() (code *summary.Code, profile []byte, err error) {
 	counters, err := b.Counters()
 	if err != nil {
 		return nil, nil, fmt.Errorf("counters of the services: %w", err)
 	}
-	code, profile = &reports.Code{}, []byte("mode: set\n")
+	code, profile = &summary.Code{}, []byte("mode: set\n")
 	for _, f := range b.files {
-		at := slices.IndexFunc(code.Packages, func(p reports.CodePackage) bool { return p.Name == f.Package() })
+		at := slices.IndexFunc(code.Packages, func(p summary.CodePackage) bool { return p.Name == f.Package() })
 		if at < 0 {
-			at, code.Packages = len(code.Packages), append(code.Packages, reports.CodePackage{Name: f.Package(), OnPath: f.OnPath()})
+			at, code.Packages = len(code.Packages), append(code.Packages, summary.CodePackage{Name: f.Package(), OnPath: f.OnPath()})
 		}
 		p := &code.Packages[at]
 		p.NotRun = append(p.NotRun, f.notRun(counters)...)
@@ -130,7 +130,7 @@ func (b *Blocks) Report() (code *reports.Code, profile []byte, err error) {
 }
 
 // notRun returns the branches that did not run. A branch includes the blocks that are indented below its first line.
-func (f countedFile) notRun(counters []byte) (branches []reports.Branch) {
+func (f countedFile) notRun(counters []byte) (branches []summary.Branch) {
 	open := false // the last block belongs to the last branch
 	for _, k := range f.blocks {
 		switch last := len(branches) - 1; {
@@ -140,7 +140,7 @@ func (f countedFile) notRun(counters []byte) (branches []reports.Branch) {
 			branches[last].Statements += k.statements
 		case k.statements > 0:
 			open = true
-			branches = append(branches, reports.Branch{
+			branches = append(branches, summary.Branch{
 				File: f.Path, Line: k.heading, Func: f.function(k.heading), Text: strings.TrimSpace(f.lines[k.heading-1]), Statements: k.statements,
 			})
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/reports"
+	"mailproof/harness/summary"
 )
 
 const program = `package main
@@ -61,7 +61,7 @@ func TestAKilledProcessKeepsItsCountersAndProcessesAddUp(t *testing.T) {
 
 	code, profile, err := blocks.Report()
 	require.NoError(t, err)
-	require.Equal(t, []reports.CodePackage{{Name: "system/mail", OnPath: true, Statements: 6, Ran: 3, NotRun: []reports.Branch{
+	require.Equal(t, []summary.CodePackage{{Name: "system/mail", OnPath: true, Statements: 6, Ran: 3, NotRun: []summary.Branch{
 		{File: "system/mail/a.go", Line: 14, Func: "main", Text: `case "never":`, Statements: 2},
 		{File: "system/mail/b.go", Line: 3, Func: "unused", Text: "func unused() {", Statements: 1},
 	}}}, code.Packages)
