@@ -28,4 +28,6 @@
 // out whether an address is valid (AC5).
 //
 // Package booking must never import anything that sends email.
+//
+// Terms (docs/glossary.md): crash point, dedupe key, generation, parked event, reported status, ticket.
 package booking

@@ -116,4 +116,7 @@
 // table, in the transition's own statement (events.go).
 //
 // Only the database's clock is used. Package delivery knows neither brokers nor senders.
+//
+// Terms (docs/glossary.md): claim, copy, dedupe key, final dot, generation, hold, lease, parked event, policy,
+// provider, reconciler, request, sweeper, tombstone, UNKNOWN, unknown outcome, wake-up message.
 package delivery

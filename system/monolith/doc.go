@@ -22,4 +22,7 @@
 // system/delivery; system/sending/worker makes the attempts, and is the same as in notifyd.
 //
 // It must not import Kafka.
+//
+// Terms (docs/glossary.md): claim, lane, lease, policy, provider, reconciler, request, sweeper. An order is a row of
+// the table orders here, and not the glossary's order of "mailproof test".
 package monolith

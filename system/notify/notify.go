@@ -1,16 +1,3 @@
-// Package notify is the mail service notifyd: it connects its packages, and starts
-// and stops them.
-//
-//	Kafka ─▶ bridge ─▶ row store + RabbitMQ ─▶ workers ─▶ mail server
-//	                        ▲                     │
-//	                        └──── sweeper ◀───────┘
-//
-// The consumers start only when Postgres answers and has its tables; the log names
-// what is missing. A process that lacks a server for 30 s leaves its work to the others.
-// On SIGTERM the consumers stop taking messages first, running
-// attempts are finished within the drain time, and the publishers stop last.
-//
-// It must not hold rules about emails: those are in the packages that it connects.
 package notify
 
 import (

@@ -47,4 +47,6 @@
 // No transaction is open while the network is waited for (TRAP-2-8).
 //
 // Package outbox must not import booking or notify, because both use it.
+//
+// Terms (docs/glossary.md): crash point.
 package outbox

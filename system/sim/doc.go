@@ -71,4 +71,8 @@
 //	bridge: no wake-up message for a row that exists already           1       130
 //	worker: acks before it publishes the retry                         2       288
 //	worker: a dead email without an alert after a crash                2      1585
+//
+// Package sending, below it, simulates the sending side against generated mail servers: "make simulate".
+//
+// Terms (docs/glossary.md): bridge, claim, lease, lost reply, request, schedule, scheduler, sweeper, wake-up message.
 package sim

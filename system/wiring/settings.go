@@ -1,7 +1,3 @@
-// Package wiring builds and checks what notifyd and monolithd share: their settings, the sender with its accounts,
-// the provider's log, the reconciler, and the alert for a panic.
-//
-// It must not import either program or its configuration.
 package wiring
 
 import (
