@@ -84,12 +84,18 @@ quietly() { local out; out=$("$@" 2>&1) || { echo "$out"; return 1; }; }
 
 # Files that were added after this commit must pass the stricter linters. A moved file is not new.
 strict_after=3ee7648
+# The later names of that commit's files. It follows each move, because a file may have changed too much for one diff to see it.
+moved_files() { # pattern
+  local renames=(--name-status --find-renames --diff-filter=R)
+  { git log --reverse --topo-order --format= "${renames[@]}" "$strict_after..HEAD" -- "$1" && git diff "${renames[@]}" HEAD -- "$1"; } |
+    awk -F '\t' 'NR == FNR { old[$0]; next } $2 in old { old[$3]; print $3 }' <(git ls-tree -r --name-only "$strict_after") -
+}
 new_files() { # pattern
   if ! git cat-file -e "$strict_after^{commit}" 2>/dev/null; then
     echo "this clone lacks commit $strict_after: run \"git fetch --unshallow\"" >&2
     return 1
   fi
-  git diff --name-only --find-renames --diff-filter=A "$strict_after" -- "$1" ':(glob,exclude)**/testdata/**'
+  git diff --name-only --find-renames --diff-filter=A "$strict_after" -- "$1" ':(glob,exclude)**/testdata/**' | grep -vxFf <(moved_files "$1")
   git ls-files --others --exclude-standard -- "$1" ':(glob,exclude)**/testdata/**'
 }
 module_of() { # file
