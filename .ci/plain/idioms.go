@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -23,7 +24,7 @@ const (
 type breach struct {
 	file string
 	line int
-	// text is the statement, the condition or the header of the if, without white space.
+	// text is the statement, the condition or the header of the if, as [wording] gives it.
 	text   string
 	advice string
 }
@@ -37,7 +38,7 @@ func findBreaches(file string, source []byte) ([]breach, error) {
 	var found []breach
 	add := func(from, to token.Pos, advice string) {
 		start, end := positions.Position(from), positions.Position(to)
-		text := strings.Join(strings.Fields(string(source[start.Offset:end.Offset])), "")
+		text := wording(tree, string(source[start.Offset:end.Offset]))
 		found = append(found, breach{file: file, line: start.Line, text: text, advice: advice})
 	}
 	addValues := func(n ast.Node, values []ast.Expr) {
@@ -67,6 +68,20 @@ func findBreaches(file string, source []byte) ([]breach, error) {
 		}
 	}
 	return found, nil
+}
+
+var beforeDot = regexp.MustCompile(`\w+\.`)
+
+// wording returns a statement of the file without what a move changes: white space, the names of imported packages,
+// and the case of letters, by which a name is exported.
+func wording(file *ast.File, statement string) string {
+	unqualified := beforeDot.ReplaceAllStringFunc(statement, func(prefix string) string {
+		if imports(file, strings.TrimSuffix(prefix, ".")) {
+			return ""
+		}
+		return prefix
+	})
+	return strings.ToLower(strings.Join(strings.Fields(unqualified), ""))
 }
 
 // changesVariable reports whether the statement in an if header changes anything but err.

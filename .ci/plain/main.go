@@ -6,7 +6,7 @@
 // It prints one line for each breach, and nothing if there is none.
 //
 // A statement is old if the commit has the same text, in any file and at any indentation. So code may
-// move. Each old statement excuses only one of today's, so a copy is new.
+// move, also to another package: see [wording]. Each old statement excuses only one of today's, so a copy is new.
 package main
 
 import (

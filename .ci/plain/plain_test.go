@@ -87,15 +87,17 @@ func TestOnlyNewStatementsAreRefused(t *testing.T) {
 		files map[string]string
 		want  []string
 	}{
-		"unchanged":             {},
-		"indented":              {files: map[string]string{"old.go": "for {\n\t" + old + "\n}"}},
-		"moved to another file": {files: map[string]string{"old.go": "g()", "sub/new.go": old}},
-		"file renamed":          {files: map[string]string{"old.go": removed, "new.go": old}},
-		"tests":                 {files: map[string]string{"new_test.go": old, "sub/testdata/new.go": old}},
-		"copied":                {map[string]string{"a copy.go": old, "old.go": "g()\n" + old}, []string{"a copy.go:3", "a copy.go:4"}},
-		"value changed":         {map[string]string{"old.go": strings.Replace(old, "3", "5", 1)}, []string{"old.go:3"}},
-		"condition changed":     {map[string]string{"old.go": strings.Replace(old, ">", "<", 1)}, []string{"old.go:4"}},
-		"added to an old file":  {map[string]string{"old.go": old + "\nx, y, z := 1, 2, 3"}, []string{"old.go:5"}},
+		"unchanged":                {},
+		"indented":                 {files: map[string]string{"old.go": "for {\n\t" + old + "\n}"}},
+		"moved to another file":    {files: map[string]string{"old.go": "g()", "sub/new.go": old}},
+		"file renamed":             {files: map[string]string{"old.go": removed, "new.go": old}},
+		"tests":                    {files: map[string]string{"new_test.go": old, "sub/testdata/new.go": old}},
+		"moved to another package": {files: map[string]string{"old.go": removed, "sub/new.go": strings.Replace(old, "b > c", "b > mq.C", 1)}},
+		"field in place of a name": {map[string]string{"old.go": strings.Replace(old, "b > c", "b > s.c", 1)}, []string{"old.go:4"}},
+		"copied":                   {map[string]string{"a copy.go": old, "old.go": "g()\n" + old}, []string{"a copy.go:3", "a copy.go:4"}},
+		"value changed":            {map[string]string{"old.go": strings.Replace(old, "3", "5", 1)}, []string{"old.go:3"}},
+		"condition changed":        {map[string]string{"old.go": strings.Replace(old, ">", "<", 1)}, []string{"old.go:4"}},
+		"added to an old file":     {map[string]string{"old.go": old + "\nx, y, z := 1, 2, 3"}, []string{"old.go:5"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
