@@ -204,7 +204,7 @@ func (u *Upstream) abortAttempts() {
 		otherIsFree := other != nil && (other.next == nil || other.next.Rank > a.entry.Rank)
 		mayLeave := otherIsFree && !a.hasNoAlternative && (hasFailed || cause == ErrSilent)
 		if mayLeave && (other.open == other.load.stuck || other.health.needsLoginProbe()) {
-			other.dial(1, true)
+			other.dial(1, forProbe)
 		} else if mayLeave || !u.allows(a.entry) {
 			a.aborted = true
 			u.s.do(Abort{a.entry, cause})

@@ -81,11 +81,17 @@ type breaker struct {
 	provenAt    time.Duration // when the latest successful attempt began
 }
 
+// hasSucceededSince reports a successful attempt or dial that began no earlier than a time.
+func (b *breaker) hasSucceededSince(at time.Duration) bool { return at <= b.provenAt }
+
+// forgetFailures closes the breaker.
+func (b *breaker) forgetFailures() { b.run = run{} }
+
 // fail adds a failure, unless an attempt that began no earlier has succeeded. source is the recipient or the domain
 // that has failed. Each source counts once towards failuresToTrip, and an empty source does not count. A failure that
 // concerns every email always counts.
 func (b *breaker) fail(now time.Duration, f failure, source string) {
-	if f.began <= b.provenAt {
+	if b.hasSucceededSince(f.began) {
 		return
 	}
 	if b.result == Nothing {
@@ -181,6 +187,26 @@ func (h *health) fail(e *Entry, f failure) {
 	}
 }
 
+// failDial counts a failed dial against the provider.
+func (h *health) failDial(f failure) { h.breaker.fail(h.s.now, f, "") }
+
+// isOutageEndedBy reports that a new connection has passed the stage at which the provider last failed.
+func (h *health) isOutageEndedBy(c *Connection) bool {
+	last := h.breaker.result
+	hasPassedLogin := c.purpose == forProbe && last.concernsEverybody()
+	return last == NoConnection || hasPassedLogin
+}
+
+// endOutage closes the provider's breaker, because of a new connection.
+func (h *health) endOutage(c *Connection) {
+	h.breaker.forgetFailures()
+	h.breaker.provenAt = max(h.breaker.provenAt, c.dialledAt)
+	h.noteReached()
+	for _, u := range h.upstreams { // the dials failed because of the outage, not a limit
+		u.limit.lift()
+	}
+}
+
 func (h *health) succeed(a *attempt) {
 	if h.breaker.tripped {
 		h.noteReached()
@@ -210,7 +236,7 @@ func (h *health) age() {
 		return h.s.now >= max(b.failedAt, b.succeededAt)+failureMemory && !(b.tripped && owesReplies)
 	}
 	if isOver("", &h.breaker) {
-		h.breaker.run = run{}
+		h.breaker.forgetFailures()
 	}
 	maps.DeleteFunc(h.domains, isOver)
 }

@@ -7,74 +7,136 @@ import (
 	"time"
 )
 
-const (
-	// lateAfter is how much longer than the fastest dial a dial may take before it counts as late. Above its limit of
-	// connections, Postfix sends no greeting.
-	lateAfter = time.Second
-	// firstRedial is the wait after a refused connection. It doubles up to maxShortPause.
-	firstRedial = 50 * time.Millisecond
+// An upstream, which is one lane at one provider, dials while its entries (the waiting emails) lack connections. A dial
+// ends with [Connection.Connected] or [Connection.DialFailed]. An open connection is idle or carries one email, until it
+// is closed.
+//
+// A dial that fails or is late has two possible causes. The server may limit its connections, and then the upstream
+// keeps to those that it has ([connectionLimit]). Or the provider is down, which counts against its circuit breaker
+// ([health]). Only the connections of other lanes and processes tell the two apart.
 
-	// An upstream's capacity grows only if the server took at least minServerTime, and minServerShare of the whole
-	// attempt. Otherwise the CPU or the database is the bottleneck, and further connections would leave more unknown
-	// outcomes after a kill.
-	minServerTime, minServerShare = 10 * time.Millisecond, 2.0 / 3
-	// An accepted email then adds capacity for one attempt for each growEvery that the server took, and maxGrowth at most.
-	growEvery, maxGrowth = 60 * time.Millisecond, 3
-	// campaignGrowth is added in any case. A campaign starts small, because all its requests in progress are refused
-	// when it meets a rate limit.
-	campaignGrowth = 0.25
-	// A ticket that has waited for backlogAfter adds backlogGrowth however fast the server is, up to backlogSize: more
-	// attempts at a time share more statements and acks.
-	backlogAfter  = 500 * time.Millisecond
-	backlogGrowth = 0.5
-	backlogSize   = 32
-)
+// lateAfter is how much longer than the fastest dial a dial may take before it counts as late. Above its limit of
+// connections, Postfix sends no greeting.
+const lateAfter = time.Second
 
 var errNoGreeting = errors.New("no greeting or login within 10 s")
 
 // Connection exists from its [Dial] until its [Close] or [Connection.DialFailed].
 type Connection struct {
-	Owner     any
-	Upstream  *Upstream
-	dialledAt time.Duration
-	openedAt  time.Duration
-	// number is how many connections the upstream had when this connection opened, itself included. It is 0 once
-	// [Connection.confirm] has run.
-	number int
+	Owner    any // for the caller's own use
+	Upstream *Upstream
 
-	probe, late, silent, ended bool
+	purpose dialPurpose
+	dial    dialState
+	session sessionState
+
+	dialledAt, openedAt time.Duration
+	// number is how many connections the upstream had when this connection opened, itself included.
+	number int
+}
+
+// dialPurpose says why a connection is opened.
+type dialPurpose int
+
+const (
+	forEmail dialPurpose = iota
+	forProbe             // to test whether the provider works: the server must accept the login and the sender too
+)
+
+// dialState says which deadlines a dial has missed. The dial goes on in each state, because the server may only be
+// slow, and an open connection keeps the last state of its dial.
+type dialState int
+
+const (
+	dialTimely dialState = iota
+	dialLate             // it has taken lateAfter longer than the provider's fastest dial
+	// dialSilent has had no greeting for maxSilence. It is not late yet, because the fastest dial took about as long.
+	dialSilent
+	dialLateAndSilent
+)
+
+func (s dialState) isLate() bool   { return s == dialLate || s == dialLateAndSilent }
+func (s dialState) isSilent() bool { return s == dialSilent || s == dialLateAndSilent }
+
+func (s *dialState) becomeLate() {
+	if s.isSilent() {
+		*s = dialLateAndSilent
+	} else {
+		*s = dialLate
+	}
+}
+
+func (s *dialState) becomeSilent() {
+	if s.isLate() {
+		*s = dialLateAndSilent
+	} else {
+		*s = dialSilent
+	}
+}
+
+// sessionState says whether a reply to an email has proved that a connection works, and whether the connection may
+// carry another email. The reply and the end can be reported in either order.
+type sessionState int
+
+const (
+	sessionUnproven sessionState = iota
+	sessionProven
+	sessionEndedUnproven
+	sessionEndedProven
+)
+
+func (s sessionState) isProven() bool { return s == sessionProven || s == sessionEndedProven }
+func (s sessionState) hasEnded() bool { return s == sessionEndedUnproven || s == sessionEndedProven }
+
+func (s *sessionState) prove() {
+	if s.hasEnded() {
+		*s = sessionEndedProven
+	} else {
+		*s = sessionProven
+	}
+}
+
+func (s *sessionState) end() {
+	if s.isProven() {
+		*s = sessionEndedProven
+	} else {
+		*s = sessionEndedUnproven
+	}
 }
 
 // pool is the connections of an upstream.
 type pool struct {
-	open            int
-	idle, dials     []*Connection
+	open  int           // idle or in use
+	idle  []*Connection // the least recently used first
+	dials []*Connection // in progress
+	limit connectionLimit
+	share share // whether it gives up connections for a more urgent lane or process
+
 	needsConnection bool // a ready entry lacks only a connection
 	failsLogins     bool // the last dial failed, and not because of a limit
-
-	// While the pool is limited, it has up to limit+extra connections, and dials one further connection at redialAt.
-	limited          bool
-	limit, extra     int
-	redial, redialAt time.Duration
-	crowdedUntil     time.Duration // until then, the last dial counts as refused by a limit of connections
-
-	yields  bool // the pool gives up connections for a more urgent lane or process
-	yieldAt time.Duration
 }
 
-func (u *Upstream) isFull() bool { return u.open+len(u.dials) >= u.Lane.MaxSize+u.Lane.SlowSends }
+func (u *Upstream) isFull() bool { return u.open+len(u.dials) >= u.maxConnections() }
 
-// timelyDials counts the dials that began no later than until, and are not late. Login probes count only if probes is
-// set.
-func (u *Upstream) timelyDials(until time.Duration, probes bool) (n int) {
+func (u *Upstream) maxConnections() int { return u.Lane.MaxSize + u.Lane.SlowSends }
+
+func (u *Upstream) hasLateDial() bool {
+	return slices.ContainsFunc(u.dials, func(c *Connection) bool { return c.dial.isLate() })
+}
+
+// expectedConnections counts the dials that are not late, and serve a purpose. Any dial serves as a probe, but emails
+// do not count on a probe.
+func (u *Upstream) expectedConnections(purpose dialPurpose) (n int) {
 	for _, c := range u.dials {
-		if !c.late && c.dialledAt <= until && (probes || !c.probe) {
+		servesPurpose := purpose == forProbe || c.purpose == forEmail
+		if servesPurpose && !c.dial.isLate() {
 			n++
 		}
 	}
 	return n
 }
 
+// open counts this process's connections to the provider.
 func (p *Provider) open() (n int) {
 	for _, u := range p.upstreams {
 		n += u.open
@@ -82,146 +144,174 @@ func (p *Provider) open() (n int) {
 	return n
 }
 
-// dial opens further connections, as far as the upstream's limit allows.
-func (u *Upstream) dial(wanted int, probe bool) {
-	for timely := u.timelyDials(Never, probe); timely < wanted && !u.isFull() && !u.Lane.stopped; timely++ {
-		isAtLimit := u.limited && u.open+timely >= u.limit+u.extra
-		triesOneMore := timely > 0 || u.open > u.limit+u.extra
-		if (u.yields && u.open > 0) || (isAtLimit && (triesOneMore || !u.s.reachedOrSetTimer(u.redialAt))) {
-			return
-		}
-		u.beginDial(probe && u.Lane.LoginProbes)
+// hasTimelyDial reports a dial of any lane that began no later than until, and is not late.
+func (p *Provider) hasTimelyDial(until time.Duration) bool {
+	isTimely := func(c *Connection) bool { return !c.dial.isLate() && c.dialledAt <= until }
+	return slices.ContainsFunc(p.upstreams, func(u *Upstream) bool { return slices.ContainsFunc(u.dials, isTimely) })
+}
+
+// noteDialTime keeps the time of the fastest dial that has succeeded.
+func (p *Provider) noteDialTime(took time.Duration) {
+	p.fastestDial = min(cmp.Or(p.fastestDial, took), max(took, 1))
+}
+
+// noteOpenConnections records the time, if the upstream or another process has a connection.
+func (p *Provider) noteOpenConnections(u *Upstream) {
+	if u.open+p.peers.Open > 0 {
+		p.lastOpenAt = p.s.now
 	}
 }
 
-func (u *Upstream) beginDial(probe bool) {
-	c := &Connection{Upstream: u, dialledAt: u.s.now, probe: probe}
+// dial begins dials until the wanted number is expected to succeed, as far as the upstream's limit allows.
+func (u *Upstream) dial(wanted int, purpose dialPurpose) {
+	isYielding := u.share.state == yielding && u.open > 0
+	if isYielding || u.Lane.stopped {
+		return
+	}
+	expected := u.expectedConnections(purpose)
+	if !u.Lane.LoginProbes { // its dials contact no server, so they test nothing
+		purpose = forEmail
+	}
+	for ; expected < wanted && !u.isFull(); expected++ {
+		ruling := u.limit.ruleOnDial(u.open, expected)
+		if ruling == doNotDial {
+			return
+		}
+		if ruling == dialAfterBackoff && !u.s.reachedOrSetTimer(u.limit.redialAt) {
+			return
+		}
+		u.beginDial(purpose)
+	}
+}
+
+func (u *Upstream) beginDial(purpose dialPurpose) {
+	c := &Connection{Upstream: u, purpose: purpose, dialledAt: u.s.now}
 	u.dials = append(u.dials, c)
 	u.s.setTimer(c.lateAt())
-	u.s.do(Dial{c, probe})
+	u.s.do(Dial{Connection: c, Probe: purpose == forProbe})
 }
 
 func (c *Connection) lateAt() time.Duration {
 	return c.dialledAt + c.Upstream.Provider.fastestDial + lateAfter
 }
 
-// watchDials marks dials as late or timed out. Such a dial goes on, because the server may only be slow.
+// watchDials handles each deadline that a dial has missed, and sets the timer for the others.
 func (u *Upstream) watchDials() {
-	if u.open+u.Provider.peers.Open > 0 {
-		u.Provider.lastOpenAt = u.s.now
-	}
+	u.Provider.noteOpenConnections(u)
 	for _, c := range u.dials {
-		if !c.late && u.s.reachedOrSetTimer(c.lateAt()) {
-			c.late = true
-			u.limitConnections(u.open, true)
-			c.endPauseAtLimit()
+		if !c.dial.isLate() && u.s.reachedOrSetTimer(c.lateAt()) {
+			u.handleLateDial(c)
 		}
-		if c.silent || !u.s.reachedOrSetTimer(c.dialledAt+maxSilence) {
-			continue
+		if !c.dial.isSilent() && u.s.reachedOrSetTimer(c.dialledAt+maxSilence) {
+			u.handleSilentDial(c)
 		}
-		c.silent = true
-		f := failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}
-		u.noteFailedDial(f)
-		if u.Provider.lastOpenAt < c.dialledAt {
-			u.health.breaker.fail(u.s.now, f, "")
-		}
+	}
+}
+
+// handleLateDial assumes a limit of connections. If the dial is a probe, that limit may also explain a tripped breaker.
+func (u *Upstream) handleLateDial(c *Connection) {
+	c.dial.becomeLate()
+	u.limit.impose(u.s.now, u.open, maybeCrowded)
+	c.endPauseAtLimit()
+}
+
+// handleSilentDial assumes an outage, unless a process has had a connection since the dial began.
+func (u *Upstream) handleSilentDial(c *Connection) {
+	c.dial.becomeSilent()
+	f := failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}
+	u.noteFailedDial(f)
+	if u.Provider.lastOpenAt < c.dialledAt {
+		u.health.failDial(f)
 	}
 }
 
 // Connected reports that a [Dial] has succeeded.
 func (c *Connection) Connected() {
 	u := c.Upstream
-	took := u.s.now - c.dialledAt
-	u.Provider.fastestDial = min(cmp.Or(u.Provider.fastestDial, took), max(took, 1))
-	u.dials = remove(u.dials, c)
-	u.open++
-	u.crowdedUntil = 0
-	u.failsLogins = false
-	u.connectedAt = u.s.now
-	if u.Lane.LoginProbes { // otherwise the dial has contacted no server
-		u.reach = reach{}
-	}
+	u.Provider.noteDialTime(u.s.now - c.dialledAt)
+	u.noteConnected(c)
 	c.number = u.open
 	c.openedAt = u.s.now
-	if b := &u.health.breaker; b.result == NoConnection || (c.probe && b.result.concernsEverybody()) {
-		b.run = run{}
-		u.health.noteReached()
-		b.provenAt = max(b.provenAt, c.dialledAt)
-		for _, other := range u.health.upstreams { // the dials failed because of an outage, not a limit
-			other.limited = false
-			other.redial = 0
-		}
+	if u.health.isOutageEndedBy(c) {
+		u.health.endOutage(c)
 	}
 	c.becomeIdle()
 }
 
+// noteConnected counts a dial as open, and forgets the upstream's earlier failures to connect.
+func (u *Upstream) noteConnected(c *Connection) {
+	u.dials = remove(u.dials, c)
+	u.open++
+	u.connectedAt = u.s.now
+	u.failsLogins = false
+	u.limit.endCrowding()
+	if u.Lane.LoginProbes { // otherwise the dial has contacted no server
+		u.reach = reach{}
+	}
+}
+
 // DialFailed reports that a [Dial] has failed.
 func (c *Connection) DialFailed(result Result, cause error) {
-	u := c.Upstream
+	c.Upstream.handleFailedDial(c, failure{result: result, cause: cause, began: c.dialledAt, ofDial: true})
+}
+
+// handleFailedDial limits the upstream. The failure also counts against the breaker, unless a limit of connections
+// explains it.
+func (u *Upstream) handleFailedDial(c *Connection, f failure) {
 	u.dials = remove(u.dials, c)
-	f := failure{result: result, cause: cause, began: c.dialledAt, ofDial: true}
 	u.noteFailedDial(f)
-	mayBeLimit := result == NoConnection || result == Crowded
-	u.failsLogins = !mayBeLimit && !result.isLimit()
-	if !c.late {
-		u.limitConnections(u.open, mayBeLimit)
+	cause := notCrowded
+	if f.result == NoConnection || f.result == Crowded {
+		cause = maybeCrowded
 	}
-	othersMayConnect := slices.ContainsFunc(u.Provider.upstreams, func(other *Upstream) bool { return other.timelyDials(c.dialledAt, true) > 0 })
-	if mayBeLimit && (u.Provider.lastOpenAt >= c.dialledAt || othersMayConnect) {
+	u.failsLogins = cause == notCrowded && !f.result.isLimit()
+	if !c.dial.isLate() { // a late dial has imposed the limit already
+		u.limit.impose(u.s.now, u.open, cause)
+	}
+	othersWereConnected := u.Provider.lastOpenAt >= c.dialledAt
+	othersMayConnect := u.Provider.hasTimelyDial(c.dialledAt)
+	if cause == maybeCrowded && (othersWereConnected || othersMayConnect) {
 		c.endPauseAtLimit()
 		return
 	}
-	u.health.breaker.fail(u.s.now, f, "")
-	if !othersMayConnect && c.dialledAt > u.health.breaker.provenAt {
-		u.health.refuseOne(cause)
+	u.health.failDial(f)
+	if !othersMayConnect && !u.health.breaker.hasSucceededSince(c.dialledAt) {
+		u.health.refuseOne(f.cause)
 	}
 }
 
 // Ended reports that the session of a connection is over. It may be called at any time.
 func (c *Connection) Ended() {
-	c.ended = true
+	c.session.end()
 	if slices.Contains(c.Upstream.idle, c) {
 		c.becomeIdle()
 	}
 }
 
+// becomeIdle offers the connection to the next email, or closes it if its session has ended.
 func (c *Connection) becomeIdle() {
 	u := c.Upstream
-	if !c.ended {
+	if !c.session.hasEnded() {
 		u.idle = append(u.idle, c)
 		return
 	}
 	c.close()
-	if c.number > 0 && u.s.now < c.lateAt() { // the server may close each new connection at once
-		u.limitConnections(u.open, false)
+	if !c.session.isProven() && u.s.now < c.lateAt() { // the server may close each new connection at once
+		u.limit.impose(u.s.now, u.open, notCrowded)
 	}
 }
 
-// limitConnections limits an upstream to the connections that work. Dials that fail together double the backoff only
-// once.
-func (u *Upstream) limitConnections(working int, mayBeLimit bool) {
-	if u.s.now >= u.redialAt {
-		u.redial = min(max(2*u.redial, firstRedial), maxShortPause)
-		u.redialAt = u.s.now + u.redial
-	}
-	u.limited = true
-	u.limit = working
-	u.extra = 0
-	if mayBeLimit {
-		u.crowdedUntil = u.redialAt + 2*lateAfter
-	}
-}
-
-// confirm raises the limit by one, once a connection above the limit has proved to work. Each rise also allows two
-// further connections above the limit, so that a limit which the provider has lifted holds no burst back.
+// confirm records that a reply has proved the connection to work. The first such reply raises the upstream's limit,
+// if the connection is above that limit.
 func (c *Connection) confirm() {
-	if u := c.Upstream; u.limited && min(c.number, u.open) > u.limit {
-		u.limit++
-		u.extra += 2
-		u.redial = 0
-		u.limited = u.limit+u.extra < u.Lane.MaxSize+u.Lane.SlowSends
+	if c.session.isProven() {
+		return
 	}
-	c.number = 0
+	c.session.prove()
+	u := c.Upstream
+	if u.limit.isExceededBy(min(c.number, u.open)) {
+		u.limit.raise(u.maxConnections())
+	}
 }
 
 func (c *Connection) close() {
@@ -234,46 +324,5 @@ func (c *Connection) close() {
 func (u *Upstream) closeIdle(keep int) {
 	for len(u.idle) > 0 && u.open > keep {
 		u.idle[0].close()
-	}
-}
-
-// grow adds capacity after an accepted email, if that email had to wait and the upstream has been full.
-func (u *Upstream) grow(a *attempt) {
-	took := a.reply.ServerTime
-	growth := 0.0
-	if u.Lane.Campaigns {
-		growth = campaignGrowth
-	}
-	isServerBound := took >= minServerTime && float64(took) >= minServerShare*float64(u.s.now-a.began)
-	if isServerBound && u.fullAt >= a.began && a.began-a.entry.requestedAt >= took/2 {
-		growth = max(growth, min(float64(took)/float64(growEvery), maxGrowth))
-	}
-	if u.hasTicketBacklog(a) {
-		growth = max(growth, min(backlogGrowth, backlogSize-u.size))
-	}
-	u.size = min(u.size+growth, float64(u.Lane.MaxSize))
-}
-
-// hasTicketBacklog reports that an attempt's ticket has waited long, and that the next emails wait for capacity, not
-// for permits.
-func (u *Upstream) hasTicketBacklog(a *attempt) bool {
-	isOldTicket := a.entry.Rank == Ticket && a.began-a.entry.requestedAt >= backlogAfter
-	lacksCapacity := u.next != nil && u.fullAt >= a.began
-	lacksPermits := a.permitWait > (u.s.now-a.began)/2
-	return isOldTicket && lacksCapacity && !lacksPermits
-}
-
-// shrink lowers the capacity to what was needed since the last tidy. An upstream without connections forgets its limit.
-func (u *Upstream) shrink() {
-	if needed := max(u.peak, u.Lane.MinSize); needed < int(u.size) || u.peak == 0 {
-		u.size = float64(needed)
-		u.closeIdle(needed + u.load.stuck)
-	}
-	u.peak = u.load.active
-	if u.open+len(u.dials)+u.Lane.entries == 0 {
-		u.pool = pool{}
-		if !u.reach.unreachable {
-			u.reach = reach{}
-		}
 	}
 }

@@ -7,6 +7,19 @@
 //
 // docs/system/pauses.md describes the rules below for operators. Their thresholds cannot be configured.
 //
+// # Terms
+//
+//   - attempt: one try to send an entry, on one connection.
+//   - capacity: how many attempts an upstream may have at a time.
+//   - dial: the opening of a connection, with its greeting and login.
+//   - final dot: the end of an email's content. After it, the provider may have the email.
+//   - limit: how many connections a provider seems to allow an upstream.
+//   - peers: the other processes that use the same account.
+//   - permit: the right to send one email under the account's rate limit.
+//   - probe: a login or an email that tests whether a provider that has failed works again.
+//   - ready: said of an entry that may use an upstream now.
+//   - yield: to close a connection for a more urgent lane or process.
+//
 // # How an email starts
 //
 //  1. The caller adds the email with [Lane.Offer].
@@ -74,9 +87,9 @@
 //
 // A lane dials while entries wait and it has capacity (connections.go). Its capacity grows with each email that has
 // waited for a slow server, and up to 32 with each ticket that has waited for 0.5 s: see [Upstream.grow]. If a dial fails
-// or is 1 s late, the lane keeps to the connections that it has, and tries one more at growing intervals of up to 4 s. A
-// dial that is refused, or gets no greeting for 10 s, counts against the breaker only if no process had a connection
-// meanwhile.
+// or is 1 s late, the lane keeps to the connections that it has, and tries one more at growing intervals of up to 4 s
+// (connection_limit.go). A dial that is refused, or gets no greeting for 10 s, counts against the breaker only if no
+// process had a connection meanwhile.
 //
 // Less urgent lanes and processes close connections for a lane that has no connection, or whose entries have waited for
 // 1 s (sharing.go). A new connection stays open for as long as it took to open, unless its dial may only have waited for a

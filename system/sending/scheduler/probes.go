@@ -73,7 +73,7 @@ func (h *health) planLoginProbe() {
 		isNeeded := u.needsProbes() || slices.ContainsFunc(u.Lane.waiting, func(e *Entry) bool { return e.reaches(u) })
 		for isNeeded && !u.Lane.stopped && !u.isFull() && h.s.reachedOrSetTimer(h.breaker.probeAt(u.Lane)) {
 			h.breaker.probedAt = h.s.now
-			u.beginDial(true)
+			u.beginDial(forProbe)
 		}
 	}
 }
@@ -95,8 +95,10 @@ func (c *Connection) endPauseAtLimit() {
 	b := &u.health.breaker
 	othersAreConnected := u.Provider.open()+u.Provider.peers.Open > 0
 	hasLoggedIn := slices.ContainsFunc(u.Provider.upstreams, func(other *Upstream) bool { return other.connectedAt > b.failedAt })
-	if c.probe && b.tripped && u.health.needsLoginProbe() && othersAreConnected && (b.result != LoginRejected || hasLoggedIn) {
-		b.run = run{}
+	probesTrippedBreaker := c.purpose == forProbe && b.tripped && u.health.needsLoginProbe()
+	loginMayWork := b.result != LoginRejected || hasLoggedIn
+	if probesTrippedBreaker && othersAreConnected && loginMayWork {
+		b.forgetFailures()
 	}
 }
 
@@ -179,7 +181,7 @@ func (a *attempt) closeOlderConnections() {
 		}
 	}
 	if isOlder(a.connection) {
-		a.connection.ended = true
+		a.connection.session.end()
 	}
 }
 

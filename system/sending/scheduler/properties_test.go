@@ -131,9 +131,14 @@ func (w *world) requireNoEntryCouldStart() {
 			}
 			asked := slices.ContainsFunc(w.asks, func(a RequestPermit) bool { return a.Upstream == u })
 			dialled := slices.ContainsFunc(w.dials, func(c *Connection) bool { return c.Upstream == u })
-			redials := (u.limited && w.wakeAt <= u.redialAt) || (u.yields && u.open > 0)
-			testsLimit := u.limited && slices.ContainsFunc(w.assignments, func(t *assignment) bool {
-				return t.Upstream == u && t.Connection != nil && (t.Connection.number > u.limit || t.Connection.ended)
+			isLimited := u.limit.state == limited
+			redials := (isLimited && w.wakeAt <= u.limit.redialAt) || (u.share.state == yielding && u.open > 0)
+			testsLimit := isLimited && slices.ContainsFunc(w.assignments, func(t *assignment) bool {
+				if t.Upstream != u || t.Connection == nil {
+					return false
+				}
+				isAboveLimit := !t.Connection.session.isProven() && t.Connection.number > u.limit.proven
+				return isAboveLimit || t.Connection.session.hasEnded()
 			})
 			require.True(w.t, asked || (len(u.idle) == 0 && (dialled || redials || testsLimit || u.isFull())), "an entry could start")
 		}

@@ -117,8 +117,8 @@ func (u *Upstream) weighFailure(a *attempt) (blamed bool) {
 	case f.result == Deferred:
 		u.weighDeferral(e, f)
 	case f.result == Crowded && u.Provider.open()+u.Provider.peers.Open > 1: // a limit of connections, stated late
-		u.limitConnections(u.open-1, true)
-		a.connection.ended = true
+		u.limit.impose(u.s.now, u.open-1, maybeCrowded)
+		a.connection.session.end()
 	default:
 		u.health.fail(e, f)
 	}
@@ -129,7 +129,7 @@ func (u *Upstream) weighDeferral(e *Entry, f failure) {
 	for _, b := range u.health.breakersOf(e) {
 		// The provider does handle emails. But a session that is logged in already proves nothing about logins.
 		if b.result != Deferred && (b.result != LoginRejected || e.attempt.isProbe) {
-			b.run = run{}
+			b.forgetFailures()
 		}
 	}
 	if first := e.firstUpstream(); first != nil && first != u && first.health.hasFailed() {

@@ -512,7 +512,7 @@ func TestAFullLinkThatYieldsProbesOnlyAfterAPause(t *testing.T) {
 	u := w.addLane(laneConfig(primary)).upstreams[0]
 	w.step(func() {
 		for !u.isFull() {
-			u.beginDial(true)
+			u.beginDial(forProbe)
 		}
 	})
 	w.endDial(w.dials[0], Accepted)

@@ -214,7 +214,7 @@ func (u *Upstream) serve() {
 	usable := min(ready, u.freeCapacity())
 	u.needsConnection = usable > 0 && len(u.idle) == 0 && u.pendingPermits == 0
 	if u.needsConnection {
-		u.dial(usable, false)
+		u.dial(usable, forEmail)
 	}
 	usable = min(usable, len(u.idle))
 	urgent := usable > 0 && u.next.Rank == Urgent
@@ -275,7 +275,7 @@ func (p *Provider) report() {
 	}
 	p.reportedFailed = failed
 	usage := UsageChanged{Provider: p, Open: p.open(), Need: p.need(nil)}
-	usage.Limited = slices.ContainsFunc(p.upstreams, func(u *Upstream) bool { return u.limited && u.limit > 0 })
+	usage.Limited = slices.ContainsFunc(p.upstreams, func(u *Upstream) bool { return u.limit.isPartial() })
 	if usage != p.reportedUsage {
 		p.reportedUsage = usage
 		p.s.do(usage)

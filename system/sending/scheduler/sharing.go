@@ -13,6 +13,19 @@ const (
 	yieldFor = 2 * time.Second
 )
 
+// share is an upstream's part in sharing a provider's connections. [Provider.shareConnections] decides its state.
+type share struct {
+	state       shareState
+	nextYieldAt time.Duration // the earliest time at which it gives up another connection
+}
+
+type shareState int
+
+const (
+	keeping  shareState = iota // the upstream keeps the connections that it can use
+	yielding                   // it gives them up one by one for a more urgent lane or process, and dials only if it has none
+)
+
 // Need says how badly a lane needs a connection that its provider refuses. A lower Need goes first, and 0 means no
 // need. It is 1 for urgent emails, 3 for tickets and 5 for campaigns, plus 1 if the lane has a working connection.
 // Other processes read these numbers from the shared state, so they must not change.
@@ -41,7 +54,7 @@ func moreUrgent(a, b Need) Need { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 func (u *Upstream) isCrowdedOut() bool {
 	isKeptWaiting := u.needsConnection && (u.working() == 0 || u.s.reachedOrSetTimer(u.next.offeredAt+lateAfter))
-	return isKeptWaiting && (len(u.dials) > u.timelyDials(Never, true) || !u.s.reachedOrSetTimer(u.crowdedUntil))
+	return isKeptWaiting && (u.hasLateDial() || !u.s.reachedOrSetTimer(u.limit.crowdedUntil))
 }
 
 // Peers sums up the [UsageChanged] of the other processes.
@@ -68,7 +81,7 @@ func (p *Provider) PeersChanged(peers Peers) {
 	p.peers = peers
 	for _, b := range []*breaker{&p.health.breaker, &p.campaigns.breaker} {
 		if b.result == NoConnection && peers.Open > 0 { // this process had not heard of those connections yet
-			b.run = run{}
+			b.forgetFailures()
 		}
 	}
 }
@@ -78,10 +91,9 @@ func (p *Provider) PeersChanged(peers Peers) {
 func (p *Provider) noteFreedConnection() {
 	p.freedAt = p.s.now
 	for _, u := range p.upstreams {
-		if !u.yields && u.isCrowdedOut() {
-			u.redial = 0
-			u.redialAt = p.s.now + firstRedial
-			p.s.setTimer(u.redialAt)
+		if u.share.state == keeping && u.isCrowdedOut() {
+			u.limit.restartBackoff(p.s.now)
+			p.s.setTimer(u.limit.redialAt)
 		}
 	}
 }
@@ -91,15 +103,17 @@ func (p *Provider) shareConnections() {
 	freedAt := p.freedAt
 	for _, u := range p.upstreams {
 		need := moreUrgent(p.heededPeersNeed(), p.need(u))
-		yielded := u.yields
-		u.yields = u.mustYieldTo(need)
-		if yielded && !u.yields {
+		switch {
+		case u.mustYieldTo(need):
+			u.share.state = yielding
+		case u.share.state == yielding:
+			u.share.state = keeping
 			u.serve() // the upstream may dial again
 		}
 		if need > 0 && u.next == nil {
 			u.closeUnused(need)
 		}
-		if u.yields {
+		if u.share.state == yielding {
 			u.yieldOne(need)
 		}
 	}
@@ -129,16 +143,16 @@ func (u *Upstream) closeUnused(need Need) {
 
 // yieldOne closes a connection that the upstream could use, and keeps the upstream from dialling again at once.
 func (u *Upstream) yieldOne(need Need) {
-	if !u.s.reachedOrSetTimer(u.yieldAt) {
+	if !u.s.reachedOrSetTimer(u.share.nextYieldAt) {
 		return
 	}
 	if !u.closeForOther(need) {
 		return
 	}
-	u.limitConnections(u.open, false)
-	u.redialAt = u.s.now + yieldFor
-	u.yieldAt = u.s.now + yieldEvery
-	u.s.setTimer(u.yieldAt)
+	u.limit.impose(u.s.now, u.open, notCrowded)
+	u.limit.waitUntil(u.s.now + yieldFor)
+	u.share.nextYieldAt = u.s.now + yieldEvery
+	u.s.setTimer(u.share.nextYieldAt)
 }
 
 // keptUntil keeps a connection open for as long as it took to open. Otherwise two lanes could keep each other from
@@ -150,7 +164,7 @@ func (u *Upstream) yieldOne(need Need) {
 func (c *Connection) keptUntil() time.Duration {
 	p := c.Upstream.Provider
 	took := c.openedAt - c.dialledAt
-	mayHaveBeenQueued := c.late && p.freedAt >= c.openedAt-p.fastestDial-lateAfter
+	mayHaveBeenQueued := c.dial.isLate() && p.freedAt >= c.openedAt-p.fastestDial-lateAfter
 	if mayHaveBeenQueued {
 		took = p.fastestDial
 	}

@@ -152,7 +152,7 @@ func (u *Upstream) probeReach() {
 	}
 	if u.s.reachedOrSetTimer(max(u.reach.failedAt, u.reach.probedAt) + wait) {
 		u.reach.probedAt = u.s.now
-		u.beginDial(true)
+		u.beginDial(forProbe)
 	}
 }
 

@@ -64,6 +64,6 @@ func (p *Provider) watchTrial() {
 	t.ignoreFor = min(max(2*t.ignoreFor, firstIgnore), maxIgnore)
 	t.ignoredUntil = p.s.now + t.ignoreFor
 	for _, u := range p.upstreams {
-		u.redialAt = min(u.redialAt, p.s.now)
+		u.limit.endWait(p.s.now)
 	}
 }
