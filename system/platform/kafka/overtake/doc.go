@@ -21,4 +21,14 @@
 // A scan stops at its memory limit, at any error, at a rebalance, and at any doubt about the offsets.
 //
 // It must not join the group or commit for it.
+//
+// # Terms
+//
+//   - member: this process in the consumer group, with its partitions.
+//   - scan: the client that reads ahead of the group.
+//   - urgent event: a confirmation, or a request that is marked as urgent.
+//   - subject: a booking, dedupe key or event id that an event names.
+//   - blocked: said of a subject that a cancellation names, or an event that waits for its turn.
+//   - cleared: said of an urgent event once the scan has read each cancellation that was written before it.
+//   - handled: said of a record that has overtaken, until the group reads it.
 package overtake

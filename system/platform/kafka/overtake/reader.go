@@ -109,15 +109,17 @@ func (r *Reader) Start(ctx context.Context, batch []*kgo.Record) {
 		r.inherited = false
 		return
 	}
-	if r.scan != nil && r.scan.queue.onlyCancellations && !isMostlyUrgent(batch) {
+	if r.scan != nil && r.scan.queue.scope == onlyCancellations && !isMostlyUrgent(batch) {
 		r.stop()
 	}
 	if r.scan != nil || time.Now().Before(r.notBefore) {
 		return
 	}
 	q := newQueue(r.member)
-	q.onlyCancellations = len(r.member.handled) == 0 && isMostlyUrgent(batch)
-	if q.onlyCancellations && !r.inherited {
+	if len(r.member.handled) == 0 && isMostlyUrgent(batch) {
+		q.scope = onlyCancellations
+	}
+	if q.scope == onlyCancellations && !r.inherited {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -70,7 +70,7 @@ func (k *topic) await(what string, is func(*queue) bool) {
 }
 
 func (k *topic) awaitCleared(events int) {
-	k.await("the events are cleared", func(q *queue) bool { return q.cleared == events })
+	k.await("the events are cleared", func(q *queue) bool { return len(q.cleared) == events })
 }
 
 // handOn returns the keys of the urgent events that overtake.
@@ -119,7 +119,7 @@ func TestNothingOvertakesWhileATransactionIsOpen(t *testing.T) {
 		require.NoError(t, shop.BeginTransaction())
 		require.NoError(t, shop.ProduceSync(t.Context(), inPartition(1, cancel("b")), confirm("paid")).FirstErr())
 		k.start()
-		k.await("the confirmations are read", func(q *queue) bool { return q.added == 2 })
+		k.await("the confirmations are read", func(q *queue) bool { return len(q.awaitingEnds)+len(q.awaitingScan)+len(q.cleared) == 2 })
 		// Some empty fetches give the scan time to compare its offsets with the ends.
 		fetches := make(chan struct{}, 1)
 		k.broker.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {

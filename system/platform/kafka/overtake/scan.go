@@ -32,14 +32,6 @@ type scan struct {
 	client *kgo.Client
 	// next is the offset after the last record that was read in each partition.
 	next map[int32]int64
-	// goal is nil while no urgent event waits to be cleared.
-	goal *goal
-}
-
-// goal clears the first events of the queue, once the scan has reached the ends.
-type goal struct {
-	events int
-	ends   map[int32]int64
 }
 
 // run returns why the scan has stopped.
@@ -135,32 +127,23 @@ func (s *scan) read(ctx context.Context) error {
 	return nil
 }
 
-// clear returns when all urgent events are cleared, or the scan must read on to reach its goal.
+// clear returns when all urgent events are cleared, or the scan must read on to clear them.
 func (s *scan) clear(ctx context.Context) error {
 	for {
-		if s.goal == nil {
-			s.mu.Lock()
-			added := s.queue.added
-			cleared := s.queue.cleared
-			s.mu.Unlock()
-			if added == cleared {
-				return nil
-			}
-			ends, err := s.listEnds(ctx)
-			if err != nil {
-				return err
-			}
-			s.goal = &goal{events: added, ends: ends}
+		s.mu.Lock()
+		s.queue.clearIfScanned(s.next)
+		needsEnds := s.queue.needsEnds()
+		s.mu.Unlock()
+		if !needsEnds {
+			return nil
 		}
-		for partition, end := range s.goal.ends {
-			if s.next[partition] < end {
-				return nil
-			}
+		ends, err := s.listEnds(ctx)
+		if err != nil {
+			return err
 		}
 		s.mu.Lock()
-		s.queue.cleared = s.goal.events
+		s.queue.setEnds(ends)
 		s.mu.Unlock()
-		s.goal = nil
 	}
 }
 

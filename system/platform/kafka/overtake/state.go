@@ -23,8 +23,8 @@ const (
 
 var errMemory = fmt.Errorf("the events ahead need more than %d MB of memory", maxBytes>>20)
 
-// subjectSet holds hashes, so that its size does not depend on the producers. A collision only makes an urgent event
-// wait, or a cancellation overtake.
+// subjectSet is a set of what events name: bookings, dedupe keys and event ids. It holds hashes, so that its size does
+// not depend on the producers. A collision only makes an urgent event wait, or a cancellation overtake.
 type subjectSet struct {
 	seed   maphash.Seed
 	hashes map[uint64]struct{}
@@ -54,9 +54,9 @@ type position struct {
 
 func positionOf(r *kgo.Record) position { return position{r.Partition, r.Offset} }
 
-// member is what one member of the group knows, whether or not a scan runs.
+// member is what one member of the consumer group knows, whether or not a scan reads ahead of the group.
 type member struct {
-	owned map[int32]bool
+	owned map[int32]bool // its partitions
 	// next is the offset after the last record that the group has read in a partition.
 	next map[int32]int64
 	// handled are the records that have overtaken, until the group reads them. Each has the hash of its value, because a
@@ -104,23 +104,44 @@ func (m *member) revoke(partitions []int32) {
 	maps.DeleteFunc(m.handled, func(at position, _ uint64) bool { return !m.owned[at.partition] })
 }
 
-// queue decides which of the events that one scan has read may overtake.
+// scope says which events of a scan may overtake.
+type scope int
+
+const (
+	urgentAndCancellations scope = iota
+	// onlyCancellations is for a backlog of urgent events, which gain nothing by overtaking each other.
+	onlyCancellations
+)
+
+// queue decides which of the events that one scan has read may overtake the group's backlog.
+//
+// An urgent event must not pass a cancellation that was written before it, in whichever partition. So it goes through
+// three stages, each of which keeps the order of reading:
+//
+//	add --> awaitingEnds -- setEnds --> awaitingScan -- clearIfScanned --> cleared -- take
+//
+// A cancellation of an urgent event needs no such check, and goes from add through following to take.
 type queue struct {
 	member *member
-	// onlyCancellations is set for a backlog of urgent events, which gain nothing by overtaking each other.
-	onlyCancellations bool
+	scope  scope
 	// start is the first offset that the scan reads in each partition.
-	start   map[int32]int64
+	start map[int32]int64
+	// blocked are the subjects of the events that wait for their turn, and of all cancellations. No urgent event with
+	// one of these subjects overtakes.
 	blocked subjectSet
 	// urgent are the subjects of the member's urgent events. Any of them may have overtaken, also in another process.
 	urgent subjectSet
-	// waiting are the urgent events in the order in which they were read.
-	waiting []event
-	// added counts the events that were ever waiting, and cleared those of them whose earlier cancellations are all read.
-	added, cleared int
+
+	// awaitingEnds were read after the ends of the partitions were last listed.
+	awaitingEnds []event
+	// awaitingScan were read before the ends were listed, so each earlier cancellation lies before those offsets.
+	awaitingScan []event
+	ends         map[int32]int64 // the end offset of each partition, as last listed
+	// cleared have had all their earlier cancellations read, and overtake unless they are blocked.
+	cleared []event
 	// following are the cancellations of urgent events.
 	following []event
-	// eventBytes is the size of waiting and following.
+	// eventBytes is the size of the events in these four lists.
 	eventBytes int
 }
 
@@ -128,7 +149,8 @@ func newQueue(m *member) *queue {
 	return &queue{member: m, blocked: newSubjectSet(), urgent: newSubjectSet()}
 }
 
-// begin also forgets the handled records that the group has passed without reading them, such as deleted ones.
+// begin takes the offsets at which the scan starts. It forgets the handled records that the group has passed without
+// reading them, such as deleted ones.
 func (q *queue) begin(start map[int32]int64) {
 	q.start = start
 	maps.DeleteFunc(q.member.handled, func(at position, _ uint64) bool { return at.offset < start[at.partition] })
@@ -147,9 +169,8 @@ func (q *queue) add(e event) error {
 	case q.member.isHandled(e.record):
 	case e.kind == cancellation && q.urgent.hasAny(e.subjects):
 		q.following = append(q.following, q.keep(e))
-	case isOwnUrgent && !q.onlyCancellations:
-		q.waiting = append(q.waiting, q.keep(e))
-		q.added++
+	case isOwnUrgent && q.scope == urgentAndCancellations:
+		q.awaitingEnds = append(q.awaitingEnds, q.keep(e))
 	}
 	if q.bytes() > maxBytes {
 		return errMemory
@@ -157,12 +178,36 @@ func (q *queue) add(e event) error {
 	return nil
 }
 
+// needsEnds reports that the scan must list the ends of the partitions, and call setEnds. Later events wait until the
+// scan has reached the last ends, so that a growing topic cannot put off the earlier events for ever.
+func (q *queue) needsEnds() bool { return len(q.awaitingEnds) > 0 && len(q.awaitingScan) == 0 }
+
+// setEnds takes the ends of all partitions, which must have been listed after the last call of add.
+func (q *queue) setEnds(ends map[int32]int64) {
+	q.ends = ends
+	q.awaitingScan = append(q.awaitingScan, q.awaitingEnds...)
+	q.awaitingEnds = nil
+}
+
+// clearIfScanned clears the events that await the scan, if that has reached the end of each partition. next are the
+// offsets that the scan reads next.
+func (q *queue) clearIfScanned(next map[int32]int64) {
+	for partition, end := range q.ends {
+		if next[partition] < end {
+			return
+		}
+	}
+	q.cleared = append(q.cleared, q.awaitingScan...)
+	q.awaitingScan = nil
+}
+
 func (q *queue) bytes() int {
 	subjects := len(q.blocked.hashes) + len(q.urgent.hashes)
 	return q.eventBytes + subjects*subjectCost + len(q.member.handled)*handledCost
 }
 
-// keep copies the record, because the original would keep its whole fetch in memory.
+// keep counts an event's size, and returns it with a copy of its record: the original would keep its whole fetch in
+// memory.
 func (q *queue) keep(e event) event {
 	r := *e.record
 	r.Key = bytes.Clone(r.Key)
@@ -197,13 +242,13 @@ func (q *queue) take(limit int) (records []*kgo.Record, err error) {
 		}
 	}
 	for len(records) < limit && len(q.following) > 0 {
-		if e := q.pop(&q.following); !q.member.hasRead(e.record) {
+		e := q.pop(&q.following)
+		if !q.member.hasRead(e.record) {
 			records = append(records, e.record)
 		}
 	}
-	uncleared := q.added - q.cleared
-	for len(records) < limit && len(q.waiting) > uncleared {
-		e := q.pop(&q.waiting)
+	for len(records) < limit && len(q.cleared) > 0 {
+		e := q.pop(&q.cleared)
 		switch {
 		case q.member.hasRead(e.record):
 		case q.blocked.hasAny(e.subjects):

@@ -87,7 +87,8 @@ func (f *fixture) read(records ...*kgo.Record) {
 		f.offset++
 		require.NoError(f.t, f.add(classify(r)))
 	}
-	f.cleared = f.added
+	f.setEnds(nil)
+	f.clearIfScanned(nil)
 }
 
 func (f *fixture) handOn(limit int) []*kgo.Record {
@@ -187,7 +188,7 @@ func TestTheGroupLeavesOutOnlyWhatWasHandled(t *testing.T) {
 
 	again := newQueue(f.member)
 	require.NoError(t, again.add(classify(handled)))
-	require.Empty(t, again.waiting, "the next scan does not hand it on again")
+	require.Empty(t, again.awaitingEnds, "the next scan does not hand it on again")
 
 	replacement := cancel("lost")
 	replacement.Offset = lost.Offset
@@ -217,7 +218,8 @@ func TestMemoryIsLimitedInBytes(t *testing.T) {
 	for i := range 2 * maxBytes / size {
 		large.record.Offset = int64(i)
 		require.NoError(t, f.add(large), "what was handed on is freed")
-		f.cleared = f.added
+		f.setEnds(nil)
+		f.clearIfScanned(nil)
 		require.Len(t, f.handOn(1), 1)
 	}
 }
