@@ -29,4 +29,16 @@
 // enable_long_queue_ids tell those apart.
 //
 // It must not send emails, and keeps no state outside the rows and the heartbeat.
+//
+// # Terms
+//
+//   - window: the part of the log that the reader remembers.
+//   - session: one connection to Postfix's smtpd.
+//   - transaction: Postfix's handling of one email under one queue id.
+//   - reference: the signed part of an email's Message-ID, before the @. The log names the email by it.
+//   - arrival: the transaction in which the services handed a sent email to Postfix.
+//   - last dot: the time by which each attempt that can still deliver an email has begun its transaction.
+//   - prover: what answers questions about emails from one window and the stored sent emails.
+//   - doubt: a reason why an email may have been accepted, although the log does not prove it.
+//   - outlook: whether further lines may still show that an email was accepted.
 package postfixlog

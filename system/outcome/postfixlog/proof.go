@@ -37,6 +37,8 @@ type email struct {
 	windowOver    time.Time
 }
 
+func (e email) hasSignedMessageID() bool { return e.reference != "" }
+
 // lastDot is the time by which each attempt that can still deliver the email has begun its transaction, unless the row
 // changes first: see [delivery.DotWindow].
 func (e email) lastDot() time.Time {
@@ -72,7 +74,7 @@ type period struct{ from, to time.Time }
 func (p period) contains(at time.Time) bool { return !at.Before(p.from) && !at.After(p.to) }
 
 func (w *window) transactionsOf(e email) []*transaction {
-	if e.reference == "" {
+	if !e.hasSignedMessageID() {
 		return nil
 	}
 	return w.byMessageID[digestOf(e.reference)]
@@ -117,7 +119,7 @@ type prover struct {
 // doubt says why an email may have been accepted. Empty means that it provably was not.
 func (p *prover) doubt(ctx context.Context, e email) (string, error) {
 	switch own := p.window.firstCopy(e); {
-	case e.reference == "":
+	case !e.hasSignedMessageID():
 		return doubtUnsigned, nil
 	case e.elsewhere:
 		return "an attempt may have gone to another provider", nil

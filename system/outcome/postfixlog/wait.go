@@ -11,21 +11,55 @@ import (
 	"mailproof/system/delivery"
 )
 
+// An email whose attempt has no known outcome may be retried. If Postfix has accepted that attempt, the retry sends a
+// duplicate. So the retry is put off for as long as further lines of the log may show the acceptance.
+//
+// The evidence is the window, which is the part of the log that the reader remembers. It consists of transactions:
+// each is Postfix's handling of one email under one queue id. An attempt that can still deliver has begun its
+// transaction by [email.lastDot], the latest time for the dot that ends the email's content. A [prover] compares the
+// window with the stored sent emails. The arrival of such an email is the transaction in which Postfix got it.
+
+// outlook says whether further lines of the log may show that Postfix has accepted an email.
+type outlook struct {
+	state   outlookState
+	queueID string // of the transaction, in the state transactionUndecided
+}
+
+type outlookState int
+
+const (
+	nothingToAwait       outlookState = iota // waiting would not help
+	readerBehind                             // the lines of the attempt may not have been read yet
+	transactionUndecided                     // a transaction that may be the email's has no known end yet
+)
+
+// String returns the reason that operators see.
+func (o outlook) String() string {
+	switch o.state {
+	case readerBehind:
+		return "the reader has not read past its attempt"
+	case transactionUndecided:
+		return "the log does not show yet how queue id " + o.queueID + " ended"
+	default:
+		return "waiting would not help"
+	}
+}
+
 // holdRetries puts off the retries of the emails whose acceptance the log may still show.
 func (r *resolver) holdRetries(ctx context.Context, p *prover, waiting []*unresolved, timeout time.Duration) error {
 	var ids []uuid.UUID
-	reasons := map[uuid.UUID]string{}
+	outlooks := map[uuid.UUID]outlook{}
 	for _, u := range waiting {
 		if !u.isRetryNear() {
 			continue
 		}
-		reason, err := p.whyWait(ctx, u.email)
+		o, err := p.outlookFor(ctx, u.email)
 		if err != nil {
 			return fmt.Errorf("email %s: %w", u.key, err)
 		}
-		if reason != "" {
+		if o.state != nothingToAwait {
 			ids = append(ids, u.id)
-			reasons[u.id] = reason
+			outlooks[u.id] = o
 		}
 	}
 	if len(ids) == 0 {
@@ -39,47 +73,65 @@ func (r *resolver) holdRetries(ctx context.Context, p *prover, waiting []*unreso
 	}
 	for _, row := range held {
 		if u := r.cases[attempt{row.ID, row.Token}]; u != nil {
-			r.printOnce(u, "waits for the log", reasons[row.ID])
+			r.printOnce(u, "waits for the log", outlooks[row.ID].String())
 		}
 	}
 	return nil
 }
 
-// isRetryNear spares the queries for an email whose retry [delivery.Store.AwaitEvidence] would not move yet.
-func (e email) isRetryNear() bool { return e.retryAt.Sub(e.clock.database) < time.Minute/2 }
+// retryIsNearWithin spares the queries for an email whose retry [delivery.Store.AwaitEvidence] would not move yet.
+const retryIsNearWithin = 30 * time.Second
 
-// whyWait says why the log may still show that Postfix has accepted the email. Empty means that waiting would not help.
-func (p *prover) whyWait(ctx context.Context, e email) (string, error) {
-	const behind = "the reader has not read past its attempt"
-	if e.reference == "" {
-		return "", nil
+func (e email) isRetryNear() bool { return e.retryAt.Sub(e.clock.database) < retryIsNearWithin }
+
+// outlookFor says what the log may still show about an email.
+func (p *prover) outlookFor(ctx context.Context, e email) (outlook, error) {
+	if !e.hasSignedMessageID() { // no line can be recognised as this email's
+		return outlook{state: nothingToAwait}, nil
 	}
 	if t := p.window.undecided(e); t != nil {
-		return "the log does not show yet how queue id " + t.name.id + " ended", nil
+		return outlook{state: transactionUndecided, queueID: t.name.id}, nil
 	}
+	isPast, err := p.hasReadPast(ctx, e)
+	if err != nil {
+		return outlook{}, err
+	}
+	if !isPast {
+		return outlook{state: readerBehind}, nil
+	}
+	return outlook{state: nothingToAwait}, nil
+}
+
+// hasReadPast reports that the window reaches beyond the email's last attempt. It does if it has the arrival of an
+// email that was first claimed after that attempt.
+func (p *prover) hasReadPast(ctx context.Context, e email) (bool, error) {
 	later, err := p.sent.firstClaimedAfter(ctx, e.lastDot())
 	if err != nil {
-		return "", err
+		return false, err
 	}
 	if later == nil {
-		// A worker that has recorded an unknown outcome has written the final dot, so Postfix has logged a transaction.
-		lacksTransaction := e.status == delivery.Failed && !p.window.mayHaveAttemptOf(e)
-		if lacksTransaction || !p.isCaughtUp || p.lacksLastSent {
-			return behind, nil
-		}
-		return "", nil
+		return p.hasReadIdleLog(e), nil
 	}
 	isLaterAndLogged := func(other email) bool {
 		return other.firstClaimed.After(e.lastDot()) && p.window.arrival(other) != nil
 	}
 	if isLaterAndLogged(*later) {
-		return "", nil
+		return true, nil
 	}
-	// The log may never get the lines of that one email.
-	if logged, err := p.sent.firstMatchAround(ctx, later.changed, isLaterAndLogged); logged != nil || err != nil {
-		return "", err
+	// The log may never get the lines of that one email, so one that was sent next to it counts too.
+	neighbour, err := p.sent.firstMatchAround(ctx, later.changed, isLaterAndLogged)
+	if err != nil {
+		return false, err
 	}
-	return behind, nil
+	return neighbour != nil, nil
+}
+
+// hasReadIdleLog is [prover.hasReadPast] while no later email has been sent: the reader is at the log's end, and that
+// lacks nothing which must be there.
+func (p *prover) hasReadIdleLog(e email) bool {
+	// A worker that has recorded an unknown outcome has written the final dot, so Postfix has logged a transaction.
+	lacksTransaction := e.status == delivery.Failed && !p.window.mayHaveAttemptOf(e)
+	return p.isCaughtUp && !p.lacksLastSent && !lacksTransaction
 }
 
 // undecided returns a transaction that is or may be the email's, and that later lines may show as accepted, or nil.
@@ -89,7 +141,7 @@ func (w *window) undecided(e email) *transaction {
 	if i := slices.IndexFunc(own, isUndecided); i >= 0 {
 		return own[i]
 	}
-	// cleanup may not have logged the Message-ID yet.
+	// Postfix's cleanup daemon may not have logged the Message-ID yet.
 	claimed := e.clock.earliest(e.firstClaimed)
 	for _, s := range w.sessions {
 		t := s.last
@@ -109,12 +161,12 @@ func (t *transaction) beganAfterLastDot(e email) bool {
 // mayHaveAttemptOf reports a transaction that was read after the email's first claim, and is no other email's.
 func (w *window) mayHaveAttemptOf(e email) bool {
 	claimed := e.clock.earliest(e.firstClaimed)
-	own := digestOf(e.reference)
+	ownMessageID := digestOf(e.reference)
 	for _, t := range slices.Backward(w.transactions) {
 		if t.readAt.Before(claimed) {
 			return false
 		}
-		if t.messageID == own || !t.has(hasMessageID) {
+		if t.messageID == ownMessageID || !t.has(hasMessageID) {
 			return true
 		}
 	}

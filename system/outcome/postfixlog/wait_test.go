@@ -49,10 +49,10 @@ func TestWhenTheLogMayStillShowAnEmail(t *testing.T) {
 			}
 			e := emailOf("it", 10, 11)
 			e.status = c.status
-			reason, err := p.whyWait(t.Context(), e)
+			got, err := p.outlookFor(t.Context(), e)
 			require.NoError(t, err)
-			require.Equal(t, c.want == "", reason == "", reason)
-			require.Contains(t, reason, c.want)
+			require.Equal(t, c.want == "", got.state == nothingToAwait, got)
+			require.Contains(t, got.String(), c.want)
 		})
 	}
 }
