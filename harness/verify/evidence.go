@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -32,9 +31,10 @@ type Evidence struct {
 	sendDeadline  time.Duration     // 0: not known
 	replyDeadline time.Duration     // 0: part of sendDeadline
 	staleAfter    time.Duration     // 0: not known
-	sweepGrace    time.Duration     // 0: not known
-	recordTime    int64             // see timeToRecord
-	lastFinish    int64             // when the last email finished
+	recoveryRule  recoveryRule
+	sweepGrace    time.Duration // known under ownCauseRule
+	recordTime    int64         // see timeToRecord
+	lastFinish    int64         // when the last email finished
 
 	pathOnce  sync.Once
 	eventPath *eventPath // see path
@@ -91,6 +91,9 @@ func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 		e.replyDeadline, _ = time.ParseDuration(h.Meta.Params[evidence.ParamReplyDeadline])
 		e.staleAfter, _ = time.ParseDuration(h.Meta.Params[evidence.ParamStaleAfter])
 		e.sweepGrace, _ = time.ParseDuration(h.Meta.Params[evidence.ParamSweepGrace])
+		if e.sweepGrace != 0 {
+			e.recoveryRule = ownCauseRule
+		}
 		e.recordTime = e.timeToRecord()
 		drain, _ := time.ParseDuration(h.Meta.Params[evidence.ParamDrain])
 		e.markCleanExits(drain)
@@ -426,50 +429,6 @@ func (m *Mail) Alerted(kinds ...string) bool {
 func alertKind(a *evidence.Alert) string {
 	kind := strings.ReplaceAll(strings.ToLower(a.Kind), "_", "-")
 	return strings.TrimPrefix(strings.TrimPrefix(kind, "mail-"), "event-")
-}
-
-// answered reports that a whole final reply was written to a client that was
-// there to read it.
-func answered(a *evidence.Attempt) bool { return a.ReplyWritten && !a.PeerGone }
-
-// accepted reports that the answer was positive.
-func accepted(a *evidence.Attempt) bool { return answered(a) && strings.HasPrefix(a.Reply, "2") }
-
-// replyOf is what an attempt was answered, for people.
-func replyOf(a *evidence.Attempt) string {
-	if !a.ReplyWritten {
-		return "no reply"
-	}
-	if a.PeerGone {
-		return "its sender had hung up"
-	}
-	if isSMS(a) && accepted(a) { // the rest is the whole SMS
-		return "answered " + code(a)
-	}
-	return "answered " + strconv.Quote(a.Reply)
-}
-
-// refused reports that the answer was negative.
-func refused(a *evidence.Attempt) bool { return answered(a) && !strings.HasPrefix(a.Reply, "2") }
-
-// failedPermanently reports a permanent failure: SMTP 5xx, or an HTTP 4xx that is not about time,
-// rate, concurrency or permissions.
-func failedPermanently(a *evidence.Attempt) bool {
-	if !refused(a) {
-		return false
-	}
-	if a.Transport == "smtp" {
-		return strings.HasPrefix(a.Reply, "5")
-	}
-	if !strings.HasPrefix(a.Reply, "4") {
-		return false
-	}
-	for _, code := range []string{"401", "403", "408", "409", "425", "429"} {
-		if strings.HasPrefix(a.Reply, code) {
-			return false
-		}
-	}
-	return true
 }
 
 // ms is a monotonic time in milliseconds since the start of the history, for

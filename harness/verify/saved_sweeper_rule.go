@@ -10,5 +10,5 @@ func (e *Evidence) anyFaultExplains(m *Mail, i int) (since int64, explained bool
 		}
 	}
 	at := m.Transitions[i].At
-	return since, e.messageLost(m, since-sameInstant, at) != "" || e.afterOutage(m, max(since, at-pausedAfterOutage), at)
+	return since, e.mayLoseMessage(m, since-sameInstant, at) || e.afterOutage(m, max(since, at-pausedAfterOutage), at)
 }

@@ -10,6 +10,12 @@ import (
 	"mailproof/harness/evidence"
 )
 
+// The sweeper recovers an email whose row has been due for a whole grace, because its wake-up message or its worker
+// seems lost. A recovery without a cause hides a defect of the normal path.
+//
+// A confirmed message outlives every process and connection: the broker delivers it again. So a fault can take an
+// email's worker only while the email is claimed, and its message only before the broker has confirmed it, unless
+// the fault changes the queues themselves. An outage takes neither, but an email that waits for its end looks lost.
 var sweeperExplained = rule{
 	name:      "sweeper-explained",
 	statement: "The sweeper recovers an email only after a fault that can have taken its own message or worker: one that met its claim, came before its message was confirmed, or changed the queues. A clean stop takes no worker. An email may also have waited for an unavailable server, for a paused process, or for a whole grace in which no process sent.",
@@ -40,9 +46,23 @@ func (e *Evidence) recovers(tr *Transition) bool {
 	return known && after > before
 }
 
-// pausedAfterOutage is how long emails may wait after the mail server was down. Workers pause for up
-// to 5 s before they try it again, and once more if that attempt fails.
-const pausedAfterOutage = int64(20 * time.Second)
+const (
+	// pausedAfterOutage is how long emails may wait after the mail server was down. Workers pause for up
+	// to 5 s before they try it again, and once more if that attempt fails.
+	pausedAfterOutage = int64(20 * time.Second)
+	// reconnectTime is how long emails may wait after connections were reset, or after a process was resumed.
+	reconnectTime = int64(5 * time.Second)
+)
+
+// recoveryRule says which faults explain a recovery in a run.
+type recoveryRule int
+
+const (
+	// anyFaultRule judges a saved run that does not state the sweeper's grace: see [Evidence.anyFaultExplains].
+	anyFaultRule recoveryRule = iota
+	// ownCauseRule is the rule of the statement above.
+	ownCauseRule
+)
 
 // checkRecovery looks for the cause of the recovery at index i.
 func (e *Evidence) checkRecovery(m *Mail, i int, r *report) {
@@ -56,37 +76,93 @@ func (e *Evidence) checkRecovery(m *Mail, i int, r *report) {
 
 // explainRecovery returns the time of the email's last step, and whether a fault since then explains the recovery.
 func (e *Evidence) explainRecovery(m *Mail, i int) (since int64, explained bool) {
-	if e.sweepGrace == 0 {
+	if e.recoveryRule == anyFaultRule {
 		return e.anyFaultExplains(m, i)
 	}
 	n, isFirst := e.neglectBefore(m, i)
-	return n.from, !isFirst || e.explains(n)
+	if !isFirst { // a repeated recovery has the cause of the first
+		return n.from, true
+	}
+	return n.from, e.hasOwnCause(n)
 }
 
-// messageLost names a fault in [from, to] that can lose an email's message or worker. It may
-// affect a sending process, the database or the broker.
-func (e *Evidence) messageLost(m *Mail, from, to int64) string {
-	for _, name := range e.senders {
-		if e.lives[name].interrupted(from, to) {
-			return name
-		}
+// hasOwnCause reports something that can have taken the email's own message or worker, or that the email waited for.
+// n is the time from the email's last step to its recovery.
+func (e *Evidence) hasOwnCause(n neglect) bool {
+	switch {
+	case e.lostItsWorker(n), e.lostItsPublisher(n), e.waitedForPausedProcess(n), e.hadNoSender(n):
+		return true
+	case e.installed(func(f *evidence.Fault) bool { return faultExplains(f, n) }) != nil:
+		return true
 	}
-	if f := e.excusing(evidence.LostMessage, overlaps(from, to)); f != nil {
-		return f.Name
+	return e.afterOutage(n.mail, max(n.from, n.to-pausedAfterOutage), n.to)
+}
+
+// lostItsWorker reports that a process which may have held the email's claim was interrupted. A clean stop finishes
+// its claims.
+func (e *Evidence) lostItsWorker(n neglect) bool {
+	if n.claim == nil {
+		return false
 	}
-	if f := e.cutShortDuring(from, to); f != nil {
-		return f.Name
+	return slices.ContainsFunc(e.owners(*n.claim), func(name string) bool {
+		return e.lives[name].withoutCleanExits().interrupted(n.from, n.to)
+	})
+}
+
+// lostItsPublisher reports that a sending process stopped before the broker had confirmed the email's message.
+func (e *Evidence) lostItsPublisher(n neglect) bool {
+	if n.unconfirmed == nil {
+		return false
 	}
-	if e.namedByFault(m) {
-		return "a fault that names it"
+	return slices.ContainsFunc(e.senders, func(name string) bool {
+		return slices.ContainsFunc(e.stops(name), n.unconfirmed.overlaps)
+	})
+}
+
+// waitedForPausedProcess reports a pause of a sending process, which keeps the messages that it has prefetched.
+func (e *Evidence) waitedForPausedProcess(n neglect) bool {
+	return slices.ContainsFunc(e.senders, func(name string) bool {
+		return slices.ContainsFunc(e.lives[name].pauses, func(pause span) bool { return n.waitedFor(pause, reconnectTime) })
+	})
+}
+
+// hadNoSender reports that all sending processes were down for a whole grace.
+func (e *Evidence) hadNoSender(n neglect) bool {
+	return e.allDown(e.senders, maxRestart).within(n.from, n.to) >= e.sweepGrace
+}
+
+// faultExplains reports that an injected fault can have taken the email's message or worker, or has kept it waiting.
+func faultExplains(f *evidence.Fault, n neglect) bool {
+	during := span{from: f.Start, to: f.End}
+	changesItsQueue := f.Effect == evidence.Changed || slices.Contains(f.Keys, n.mail.Key)
+	metItsClaim := n.claim != nil && f.MayExcuse(evidence.FailedWrite) && during.overlaps(n.span)
+	metUnconfirmedMessage := n.unconfirmed != nil && during.overlaps(*n.unconfirmed)
+	switch {
+	case cutShort(f):
+		return during.overlaps(n.span)
+	case !f.MayExcuse(evidence.LostMessage):
+		return false
+	case changesItsQueue:
+		return during.overlaps(n.span)
+	case metItsClaim, metUnconfirmedMessage:
+		return true
+	case f.Effect == evidence.Cut, f.Effect == evidence.AnswerLost:
+		return n.waitedFor(during, reconnectTime)
 	}
-	return ""
+	return n.waitedFor(during, pausedAfterOutage)
+}
+
+// waitedFor reports an outage that the email met, and whose backlog may have lasted until the recovery. What
+// waited meanwhile needs up to as long again to be sent, once the clients are back.
+func (n neglect) waitedFor(outage span, clientsBack int64) bool {
+	return outage.overlaps(n.span) && n.to <= 2*outage.to-outage.from+clientsBack
 }
 
 // checkRecoveryCounters compares the system's count of recoveries with the log. A higher count
 // needs a fault that can lose messages.
 func checkRecoveryCounters(e *Evidence, recovered int, r *report) {
-	total, names := 0.0, []string{}
+	total := 0.0
+	var names []string
 	for _, name := range slices.Sorted(maps.Keys(e.Final.Counters)) {
 		if strings.Contains(name, "rescue") {
 			r.looked(1)
@@ -105,8 +181,8 @@ func checkRecoveryCounters(e *Evidence, recovered int, r *report) {
 // mayLoseAlert reports a fault that can come between a row's last change and its dead letter or alert. The sweeper
 // counts those recoveries without a change of the row. A clean stop is no such fault.
 func (e *Evidence) mayLoseAlert() bool {
-	if e.sweepGrace == 0 {
-		return e.messageLost(&Mail{}, e.Start, e.End) != ""
+	if e.recoveryRule == anyFaultRule {
+		return e.mayLoseMessage(&Mail{}, e.Start, e.End)
 	}
 	crashed := func(name string) bool { return e.lives[name].withoutCleanExits().interrupted(e.Start, e.End) }
 	return slices.ContainsFunc(e.senders, crashed) || e.cutShortDuring(e.Start, e.End) != nil ||
