@@ -1,6 +1,7 @@
 package readerhealth
 
-// Conditions for the statements of other packages.
+// Conditions for the statements of other packages. The table log_reader has at most one row. Its primary key is the
+// column "one", which is always true, so "WHERE one" finds that row by its index.
 const (
 	// MaxSilence is how long a heartbeat counts. A reader may restart within this time.
 	MaxSilence = `interval '1 minute'`
