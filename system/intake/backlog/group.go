@@ -26,7 +26,8 @@ type Group struct {
 }
 
 // Await returns when the group has committed the events that are in the topic now, or ctx has ended. It gives up with a
-// warning after 4 s without a response from any broker, after 15 s without progress, and after a minute.
+// warning after responseTimeout without a response from any broker, after progressTimeout without progress, and after
+// totalTimeout.
 func (g Group) Await(ctx context.Context) {
 	began := time.Now()
 	err := g.connectAndAwait(ctx)
