@@ -10,10 +10,13 @@ import (
 
 // Alarm follows RabbitMQ's memory and disk alarms, as one publisher sees them.
 //
-// An alarm stops the bridge, so cancellations wait in Kafka. The lanes cannot be suspended for it, because emptying the
-// queues may be the repair. Instead, requests are held from the blocking until the backlog is read. That adds two cases
-// to the gate of package backlog: a request without a later send_after, and a cancellation that comes after its email
-// fell due. Their messages would wait in the blocked connection, and pass the cancellation when the alarm ends.
+// An alarm blocks each connection that publishes. That stops the bridge from Kafka, so cancellations wait there. An
+// email's message that waited in the blocked connection would pass its cancellation when the alarm ends. The lanes cannot
+// be suspended instead, because emptying the queues may be the repair.
+//
+// So requests and scheduled emails are held: they are not published from the blocking until the bridge has read Kafka's
+// backlog. A scheduled email already waits for the events from before it fell due. The hold adds two cases: a request
+// without a later send_after, and a cancellation that comes after its email fell due.
 //
 // A new connection learns of an alarm only by publishing. So they are also held until it has published a probe.
 type Alarm struct {
