@@ -95,7 +95,8 @@ func drawChart(line *summary.Timeline) chart {
 	for i, p := range line.Phases {
 		at := x(p.At)
 		// A phase too short for its name (start, heal) goes without.
-		if plotRight-at < labelWidth || i+1 < len(line.Phases) && x(line.Phases[i+1].At)-at < labelWidth {
+		nextIsNear := i+1 < len(line.Phases) && x(line.Phases[i+1].At)-at < labelWidth
+		if plotRight-at < labelWidth || nextIsNear {
 			continue
 		}
 		c.Phases = append(c.Phases, tick{phaseName(p.Name), round1(at)})

@@ -25,7 +25,8 @@ func openings(s summary.Run) (all []opening) {
 		}
 	}
 	if s.Search != nil && s.Search.Verdict != verify.Pass {
-		text, story := SearchLine(s.Search), []string(nil)
+		text := SearchLine(s.Search)
+		var story []string
 		if s.Search.Story != "" {
 			story = strings.Split(strings.TrimSpace(s.Search.Story), "\n")
 			text, story = story[0], story[1:]

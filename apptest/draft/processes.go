@@ -199,7 +199,10 @@ func (d *draft) goProgram() {
 		}
 	}
 	names := slices.Collect(maps.Keys(folders))
-	if len(names) != 1 || names[0] != "." && !application.IsProcessName(path.Base(names[0])) {
+	if len(names) != 1 {
+		return
+	}
+	if names[0] != "." && !application.IsProcessName(path.Base(names[0])) {
 		return
 	}
 	folder := strings.TrimSuffix("./"+names[0], "/.")

@@ -53,8 +53,12 @@ func onEach(a *Application, p Params, build maker, nameOf func(ledger.Attempt) s
 	var all channels
 	var unavailable error
 	for i, name := range names {
-		part, params := *a, p
-		part.Usual, part.HTTP, part.channel, params.ID = usual[name], usual[name][0].HTTP(), i, p.ID+"-"+name
+		part := *a
+		part.Usual = usual[name]
+		part.HTTP = usual[name][0].HTTP()
+		part.channel = i
+		params := p
+		params.ID = p.ID + "-" + name
 		if part.HTTP && name == part.Usual[0].Transport {
 			part.provider = name
 		}

@@ -30,7 +30,8 @@ func first(n int, smtp, http script.Builder) maker {
 // each seed has the same.
 func aThird(smtp, http script.Builder) maker {
 	return func(a *Application, p Params) Outage {
-		b, n := a.over(smtp, http).First(1), a.sends()
+		b := a.over(smtp, http).First(1)
+		n := a.sends()
 		if n < someOf {
 			return arm(a, p, after(0, b.Times(n)), nil)
 		}

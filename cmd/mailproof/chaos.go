@@ -315,7 +315,8 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	}
 	if f.resume != "" { // only now, because it removes what the unfinished variants left
 		show.step(evaluatingSaved)
-		if soFar, err = scenarios.NewEvaluator().Resume(dir, chosen); err != nil {
+		soFar, err = scenarios.NewEvaluator().Resume(dir, chosen)
+		if err != nil {
 			return "", errors.Join(err, show.stopServers(ctx, infra))
 		}
 	}

@@ -68,7 +68,9 @@ func finishedSearch(f mutantsFlags, d defect) *searchResult {
 
 // notFound records a search in which no schedule failed. The defect has survived only if that search passed.
 func (r *searchResult) notFound(search summary.Search, err error) {
-	r.Result, r.Verdict, r.Text = noVerdict, search.Verdict, reports.SearchLine(&search)
+	r.Result = noVerdict
+	r.Verdict = search.Verdict
+	r.Text = reports.SearchLine(&search)
 	switch {
 	case err != nil:
 		r.Verdict, r.Text = verify.HarnessError, err.Error()

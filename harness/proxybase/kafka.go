@@ -24,11 +24,13 @@ func KafkaCallOf(request []byte) KafkaCall {
 
 // Request returns an empty one of this kind, and the body of a request without its size.
 func (c KafkaCall) Request(request []byte) (empty kmsg.Request, body []byte, err error) {
-	r, empty := kbin.Reader{Src: request}, c.Key.Request()
+	r := kbin.Reader{Src: request}
+	empty = c.Key.Request()
 	empty.SetVersion(c.Version)
 	r.Span(8)
 	r.NullableString() // the client's id
-	if c.Version > empty.MaxVersion() || empty.IsFlexible() && r.Int8() != 0 {
+	hasTags := empty.IsFlexible() && r.Int8() != 0
+	if c.Version > empty.MaxVersion() || hasTags {
 		return nil, nil, c.tooNew()
 	}
 	return empty, r.Src, nil
@@ -36,10 +38,12 @@ func (c KafkaCall) Request(request []byte) (empty kmsg.Request, body []byte, err
 
 // Response reads one without its size.
 func (c KafkaCall) Response(message []byte) (kmsg.Response, error) {
-	r, response := kbin.Reader{Src: message}, c.Key.Response()
+	r := kbin.Reader{Src: message}
+	response := c.Key.Response()
 	response.SetVersion(c.Version)
 	r.Span(4)
-	if c.Version > response.MaxVersion() || response.IsFlexible() && r.Int8() != 0 {
+	hasTags := response.IsFlexible() && r.Int8() != 0
+	if c.Version > response.MaxVersion() || hasTags {
 		return nil, c.tooNew()
 	}
 	if err := response.ReadFrom(r.Src); err != nil {

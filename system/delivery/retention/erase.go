@@ -136,7 +136,8 @@ func findTraces(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p 
 	if err != nil {
 		return t, err
 	}
-	if t.alerts, err = alertsTable.find(ctx, db, about); err != nil {
+	t.alerts, err = alertsTable.find(ctx, db, about)
+	if err != nil {
 		return t, err
 	}
 	t.audit, err = auditTable.find(ctx, db, about)

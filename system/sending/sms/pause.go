@@ -61,7 +61,8 @@ func (r *Run) Fail(now time.Duration, recipient uint16) {
 	}
 	kept := r.remembered()
 	r.Recipients = append(slices.Clone(kept[max(0, len(kept)+1-maxRemembered):]), recipient)
-	if r.Count++; r.Count == PauseThreshold {
+	r.Count++
+	if r.Count == PauseThreshold {
 		r.Probed, r.ProbedFresh = now, now
 	}
 }

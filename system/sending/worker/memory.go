@@ -30,7 +30,8 @@ func (w *Worker) sendWithinLimits(ctx context.Context, c *claimed) (result, erro
 	if w.memory == nil || w.cfg.Attachments == nil {
 		return w.send(ctx, c)
 	}
-	need, rendered := memoryNeed{urgent: row.Type.IsUrgent()}, false
+	need := memoryNeed{urgent: row.Type.IsUrgent()}
+	rendered := false
 	err := w.cfg.Retry.Do(ctx, "read attachments", nil, func(ctx context.Context) (err error) {
 		need.files, rendered, err = w.memory.Size(ctx, row)
 		return err
