@@ -232,7 +232,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	tx, err := f.DB.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(t.Context()) }()
-	e := explaintest.New(t, tx, "internal/suppressions", rows)
+	e := explaintest.New(t, tx, "delivery/suppressions", rows)
 	e.Explain("rejected_address", sqlRejected, rejectedArgs(f.next(5))...)
 	e.Explain("purge_rejection_runs", retention.SQLRejectionRuns, time.Minute, 5)
 	e.Explain("page_of_suppressions", sqlPage, "", 5)

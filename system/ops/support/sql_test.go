@@ -66,7 +66,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	tx, err := pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
-	e := explaintest.New(t, tx, "internal/support", rows)
+	e := explaintest.New(t, tx, "ops/support", rows)
 
 	for _, from := range []position{parsePosition(""), {At: time.Now().Add(-time.Duration(rows/2) * time.Second)}} {
 		paging := []any{from.At, from.ID, pageSize + 1}

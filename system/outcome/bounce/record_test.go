@@ -142,7 +142,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	tx, err := f.DB.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(t.Context()) }()
-	e := explaintest.New(t, tx, "internal/bounce", rows)
+	e := explaintest.New(t, tx, "outcome/bounce", rows)
 	e.Explain("bounce_key", sqlSecret)
 	e.Explain("write_bounce", sqlWriteReport, m.row.ID, "bounced", "1", "hard bounce")
 	e.Explain("has_hard_bounce", sqlHasHardBounce, m.row.ID)

@@ -365,7 +365,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	tx, err := s.DB.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
-	e := explaintest.New(t, tx, "internal/postfixlog", rows)
+	e := explaintest.New(t, tx, "outcome/postfixlog", rows)
 	e.Explain("postfix_unresolved", sqlUnresolved, runningFor)
 	e.Explain("postfix_running", sqlRunning)
 	e.Explain("postfix_last_before", sqlLastBefore, middle)

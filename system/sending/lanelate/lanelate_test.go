@@ -230,7 +230,7 @@ FROM generate_series(1, $2) AS i`
 	tx, err := s.db.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
-	e := explaintest.New(t, tx, "harness/overdue", rows)
+	e := explaintest.New(t, tx, "sending/lanelate", rows)
 	e.Suffix(variant)
 
 	waits, err := Postgres{e}.LongestWaits(t.Context())

@@ -38,7 +38,7 @@ ANALYZE`)
 	require.NoError(t, err)
 	require.NotNil(t, outage)
 
-	e := explaintest.New(t, tx, "internal/outage", rows)
+	e := explaintest.New(t, tx, "sending/outage", rows)
 	s.watch.DB = e
 	_, err = s.watch.Current(t.Context(), e)
 	require.NoError(t, err)
