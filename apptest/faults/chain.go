@@ -24,7 +24,7 @@ type Chain struct {
 	Faults    []Link `json:"faults"`
 }
 
-// Link is a fault of the [Catalogue] that has [Kind.Once], in a [Chain].
+// Link is a fault of [All] that has [Kind.Once], in a [Chain].
 type Link struct {
 	Name string `json:"name"`
 	// Target is the process or service to break, or the label of a step. No label means any step.
