@@ -15,6 +15,7 @@
 //	outcome   learns what became of an email
 //	sending   chooses the next email and its provider, sends it, and recovers the stuck ones
 //	booking   bookingd: bookings, and the reported status of their tickets
+//	send      for users: requests and cancels an email in their own transaction on monolithd's database
 //	delivery  each email's state in Postgres
 //	mail      templates, and the clients of SMTP, Resend and Twilio
 //	outbox    events that commit with a transaction, and their relay to Kafka

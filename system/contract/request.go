@@ -133,6 +133,14 @@ func (r Request) checkTimes() error {
 	return nil
 }
 
+// CheckExpiry returns an error if the request has expired by now.
+func (r Request) CheckExpiry(now time.Time) error {
+	if r.ExpiresAt != nil && !r.ExpiresAt.After(now) {
+		return fmt.Errorf("expires_at is in the past: it is %s now", now.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
 // ErrTooLarge marks a request beyond a limit of size.
 var ErrTooLarge = errors.New("too large")
 

@@ -36,6 +36,8 @@
 //	erase_cancel     the rows of one person                               as cancel; erase then empties them
 //	expire           W past expires_at                                    EXPIRED (UNKNOWN with unsettled > 0)
 //	give_up          W, a channel that has no sender                      *end*
+//	admit            PENDING, unchecked (its limit is 0)                  limit = attempts + N; not in rowmodel
+//	refuse           PENDING, unchecked                                   DEAD, at once or after a wait; not in rowmodel
 //	replay           DEAD, no cancel request                              PENDING; limit = attempts + N; token kept
 //	found            UNKNOWN                                              SENT
 //	proven_absent    UNKNOWN, the token that the proof covers             CANCELLED if requested, else PENDING; unsettled 0, limit ≥ attempts + 1

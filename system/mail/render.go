@@ -105,8 +105,8 @@ func (in Rendering) WantedLocale() string {
 }
 
 // TemplateMismatchError says that the templates do not fit a request or a campaign's email: a template is missing,
-// or a field. Each such message was rendered before it was accepted, so the process that accepted it had other
-// templates. A ticket's template and fields are always there, so a ticket never gets this error.
+// or a field. Each message is rendered before it is accepted, so if an accepted one gets this error, the process that
+// accepted it had other templates. A ticket's template and fields are always there, so a ticket never gets it.
 type TemplateMismatchError struct{ Err error }
 
 func (e *TemplateMismatchError) Error() string { return e.Err.Error() }

@@ -13,6 +13,7 @@ import (
 
 // CheckRequest returns why a message that a service asks for cannot be rendered, or nil. It reads To,
 // Channel, Template, Locale, Fields, Name, ReplyTo and Attachments. The error names the field, and no recipient.
+// It is a [TemplateMismatchError] if other templates might accept the message.
 func (t *Templates) CheckRequest(in Rendering) error {
 	in.To = in.recipient()
 	if err := in.checkRecipient(); err != nil {
@@ -20,7 +21,7 @@ func (t *Templates) CheckRequest(in Rendering) error {
 	}
 	switch {
 	case len(t.of(in.Channel).Locales(in.Template)) == 0:
-		return t.noSuchRequest(in)
+		return &TemplateMismatchError{t.noSuchRequest(in)}
 	case in.Template == contract.TemplateTicketConfirmed:
 		return fmt.Errorf("template %s is for bookings; use one of your own", in.Template)
 	case t.of(in.Channel).isCampaign(in.Template):
@@ -35,9 +36,12 @@ func (t *Templates) CheckRequest(in Rendering) error {
 	}
 	p, err := t.check(in.Channel, in.Template, in.Locale, in.Fields)
 	if err != nil {
-		return t.of(in.Channel).withoutFolder(in.Template, err)
+		return &TemplateMismatchError{t.of(in.Channel).withoutFolder(in.Template, err)}
 	}
-	return checkImages(x.files, p.markup)
+	if err := checkImages(x.files, p.markup); err != nil {
+		return &TemplateMismatchError{err}
+	}
+	return nil
 }
 
 // noSuchRequest suggests only the templates that a request may use.

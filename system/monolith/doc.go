@@ -1,5 +1,5 @@
 // Package monolith takes orders and sends their emails, with one Postgres and no message
-// broker. Copy it if your team runs one application on one database.
+// broker. A Go service on the same database requests its own emails with package send.
 //
 //	POST /orders ─▶ one statement: the order, its email's row, NOTIFY
 //	                        │

@@ -17,6 +17,7 @@ func (s *Service) wake() { s.loop.Wake() }
 func (s *Service) poll() {
 	s.cursor.Rewind()
 	s.wake()
+	s.wakeAdmission()
 }
 
 // listenCheckEvery is the time without a notification after which the listener tests its server.
@@ -38,7 +39,7 @@ func (s *Service) listen(ctx context.Context) {
 		if err := s.subscribe(ctx, conn); err != nil {
 			return err
 		}
-		s.wake() // for the notifications before LISTEN
+		s.poll() // for the notifications before LISTEN
 		s.log.Debug("subscribed to notifications")
 		for err == nil {
 			err = s.awaitNotification(ctx, conn, listenCheckEvery)
@@ -68,12 +69,16 @@ func (s *Service) subscribe(ctx context.Context, conn *pgx.Conn) error {
 func (s *Service) awaitNotification(ctx context.Context, conn *pgx.Conn, timeout time.Duration) error {
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, err := conn.WaitForNotification(waiting)
+	notification, err := conn.WaitForNotification(waiting)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return s.subscribe(ctx, conn)
 	}
-	if err == nil {
-		s.wake()
+	if err != nil {
+		return err
 	}
-	return err
+	s.wake()
+	if isOfAnOrder := notification.Payload != ""; !isOfAnOrder {
+		s.wakeAdmission()
+	}
+	return nil
 }

@@ -39,11 +39,10 @@ type Order struct {
 }
 
 const (
-	channel     = "order_emails" // of the notifications
+	channel     = delivery.WakeChannel
 	sameSQL     = `SELECT details = $2 FROM orders WHERE id = $1`
 	standingSQL = `SELECT id FROM orders WHERE id = ANY($1) AND status = 'PLACED'`
 	cancelSQL   = `UPDATE orders SET status = 'CANCELLED', changed_at = now() WHERE id = $1`
-	wakeSQL     = `SELECT pg_notify('` + channel + `', $1)`
 
 	uniqueViolation = "23505"
 

@@ -11,7 +11,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
@@ -42,14 +41,11 @@ func (h Hold) String() string {
 
 // Covers reports whether h names every message that other does. If the generation of other is not known, any will do.
 func (h Hold) Covers(other Hold) bool {
-	return h.String() == other.String() && (h.Generation >= other.Generation || other.Generation == everyGeneration)
+	return h.String() == other.String() && (h.Generation >= other.Generation || other.Generation == delivery.EveryGeneration)
 }
 
 // PostponedUntil is the send_after that earlier releases give the emails of a booking on hold.
 func PostponedUntil() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) }
-
-// everyGeneration stands for one that is not known.
-const everyGeneration = math.MaxInt32
 
 // OfRecord returns what a record cancels, also if the rest of its body is malformed: a producer may
 // repeat the type in a header, and the booking or the request in the record's key.
@@ -69,7 +65,7 @@ func OfRecord(r *kgo.Record) (h Hold, ok bool) {
 	booking, key := cmp.Or(e.BookingID, string(r.Key)), cmp.Or(e.Notification.Key, string(r.Key))
 	switch {
 	case e.EventType == contract.BookingCancelled && contract.ValidID(booking):
-		return Hold{Booking: booking, Generation: cmp.Or(int(max(e.Generation, 0)), everyGeneration), source: sourceOf(r)}, true
+		return Hold{Booking: booking, Generation: cmp.Or(int(max(e.Generation, 0)), delivery.EveryGeneration), source: sourceOf(r)}, true
 	case e.EventType == contract.NotificationCancelled && contract.CheckRequestKey(key) == nil:
 		return Hold{Key: key, source: sourceOf(r)}, true
 	}
@@ -83,14 +79,6 @@ func sourceOf(r *kgo.Record) string {
 
 const (
 	parkedSource = `concat_ws('/', p.topic, p.partition, p."offset", p.body_digest)`
-
-	// Ordered, so that two readers of one batch cannot deadlock. NOT EXISTS, because a conflict would wait for
-	// the transaction that is storing the same cancellation.
-	putSQL = `-- hold
-INSERT INTO cancellation_holds (subject, source, generation, parked)
-SELECT * FROM unnest($1::text[], $2::text[], $3::integer[], $4::boolean[]) AS u(subject, source, generation, parked)
-WHERE NOT EXISTS (SELECT FROM cancellation_holds h WHERE h.subject = u.subject AND h.source = u.source) ORDER BY 1, 2
-ON CONFLICT DO NOTHING`
 
 	markSQL = `-- hold_parked
 UPDATE cancellation_holds h SET parked = true FROM parked_events p
@@ -138,13 +126,10 @@ func Put(ctx context.Context, db delivery.DB, all ...Hold) error {
 	for i, h := range all {
 		subjects[i], generations[i], sources[i], areParked[i] = "booking:"+h.Booking, h.Generation, h.source, h.parked
 		if h.Key != "" {
-			subjects[i], generations[i] = contract.RequestKey(h.Key), everyGeneration
+			subjects[i], generations[i] = contract.RequestKey(h.Key), delivery.EveryGeneration
 		}
 	}
-	if _, err := db.Exec(ctx, putSQL, subjects, sources, generations, areParked); err != nil {
-		return fmt.Errorf("hold the messages of %d cancellations: %w", len(all), err)
-	}
-	return nil
+	return delivery.PutHolds(ctx, db, subjects, sources, generations, areParked)
 }
 
 // PutRecords records the holds of the cancellations among the records.
@@ -226,7 +211,7 @@ func OfRow(ctx context.Context, db delivery.DB, r delivery.Row) ([]Summary, erro
 	return all, nil
 }
 
-// Abandoned returns some keys whose cancellation came over HTTP at least so long ago, and is not stored.
+// Abandoned returns some keys whose cancellation came over HTTP or from package send at least so long ago, and is not stored.
 func Abandoned(ctx context.Context, db delivery.DB, age time.Duration) ([]string, error) {
 	rows, _ := db.Query(ctx, abandonedSQL, age) // CollectRows returns its error
 	keys, err := pgx.CollectRows(rows, pgx.RowTo[string])

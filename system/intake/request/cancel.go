@@ -61,8 +61,8 @@ func isLockTimeout(err error) bool {
 	return ok && pg.Code == "55P03"
 }
 
-// FinishCancellations stores those that came over HTTP and are only held. If their callers do not repeat them, the
-// messages would wait for ever.
+// FinishCancellations stores those that came over HTTP or from package send, and are only held. If their callers do
+// not repeat them, the messages would wait for ever.
 func (s *Service) FinishCancellations(ctx context.Context) error {
 	if s.cfg.Holds == nil {
 		return nil

@@ -108,7 +108,7 @@ func (s *Service) ApplyEach(ctx context.Context, events []contract.RequestEvent,
 			batch[i].Cancel = true
 			continue
 		}
-		batch[i].Late = expired(e.Notification, now) || stale(e, now, staleAfter)
+		batch[i].Late = e.Notification.CheckExpiry(now) != nil || stale(e, now, staleAfter)
 		batch[i].Scheduled = scheduled(e)
 		batch[i].Unfit = s.check(e.Notification)
 	}
@@ -155,8 +155,8 @@ func (s *Service) ask(ctx context.Context, r contract.Request) (delivery.Request
 		return delivery.Requested{}, err
 	}
 	unfit := s.check(r)
-	if unfit == nil && expired(r, now) {
-		unfit = fmt.Errorf("expires_at is in the past: it is %s now", now.UTC().Format(time.RFC3339))
+	if unfit == nil {
+		unfit = r.CheckExpiry(now)
 	}
 	event := Event{Request: r, Unfit: unfit}
 	results, err := s.intake.Apply(ctx, []Event{event}, now)
@@ -164,10 +164,6 @@ func (s *Service) ask(ctx context.Context, r contract.Request) (delivery.Request
 		return delivery.Requested{}, err
 	}
 	return results[0].State, refusalOf(event, results[0])
-}
-
-func expired(r contract.Request, now time.Time) bool {
-	return r.ExpiresAt != nil && !r.ExpiresAt.After(now)
 }
 
 // check returns why this process could not send a valid request.
