@@ -76,7 +76,7 @@ other_systems() {
     GOOS=$os "$GO" build ./fakes/... ./cmd/mailproof || { echo "on $os; a file that needs Linux begins with //go:build linux"; return 1; }
   done
 }
-# The last release's migrations are unchanged, and its fakes' Go API still works: see .ci/compatible.
+# The last release's migrations are unchanged, and its promised Go API still works: see .ci/compatible.
 compatible() { "$GO" -C .ci build -o ../bin/ci/ ./compatible && bin/ci/compatible "$1" 2f55f719; }
 # Go code that was written after this commit has no compressed statements: see .ci/plain.
 plain() { "$GO" -C .ci build -o ../bin/ci/ ./plain && bin/ci/plain 34a8cde4; }
@@ -146,7 +146,7 @@ step imports imports
 step shell shell_syntax
 step contents forbidden
 step other-os other_systems
-step fakes compatible fakes
+step api compatible api
 step migrations compatible migrations
 step guards quietly "$GO" -C .ci test -count=1 ./...
 step mutants "$GO" run ./cmd/mailproof mutants --check

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"go/types"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,16 +18,22 @@ import (
 // upgradePage announces a break by naming it in backquotes, with its package: `ledger.Totals.Doubled`.
 const upgradePage = "docs/upgrading.md"
 
-// promised are the packages of fakes/ that the manual shows, and those whose types they hand out.
-var promised = []string{"smtp", "resendapi", "providers", "ledger", "decode", "script", "base"}
+// promised are the packages that the manual shows, and those whose types they hand out.
+var promised = []string{
+	"fakes/smtp", "fakes/resendapi", "fakes/providers", "fakes/ledger", "fakes/decode", "fakes/script", "fakes/base", "system/send",
+}
 
-// unannouncedBreaks lists the changes that break a user of the release's fakes, unless the upgrade page names them.
+// unannouncedBreaks lists the changes that break a user of the release's packages, unless the upgrade page names them.
 func unannouncedBreaks(released, current string) (breaches []string, err error) {
-	then, err := loadFakes(released)
+	inRelease := slices.DeleteFunc(slices.Clone(promised), func(dir string) bool {
+		_, err := os.Stat(filepath.Join(released, dir))
+		return errors.Is(err, fs.ErrNotExist) // its promise begins with its first release
+	})
+	then, err := load(released, inRelease)
 	if err != nil {
 		return nil, err
 	}
-	now, err := loadFakes(current)
+	now, err := load(current, promised)
 	if err != nil {
 		return nil, err
 	}
@@ -33,11 +41,12 @@ func unannouncedBreaks(released, current string) (breaches []string, err error) 
 	if err != nil {
 		return nil, err
 	}
-	for _, pkg := range promised {
+	for _, dir := range inRelease {
+		pkg := path.Base(dir)
 		for _, message := range append(breaks(then[pkg], now[pkg]), breaksBehindAliases(then[pkg], now[pkg])...) {
 			name := "`" + pkg + "." + subject(message) + "`"
 			if !strings.Contains(string(page), name) {
-				breaches = append(breaches, fmt.Sprintf("fakes/%s: %s; undo that, or name %s in %s", pkg, message, name, upgradePage))
+				breaches = append(breaches, fmt.Sprintf("%s: %s; undo that, or name %s in %s", dir, message, name, upgradePage))
 			}
 		}
 	}
@@ -45,11 +54,11 @@ func unannouncedBreaks(released, current string) (breaches []string, err error) 
 	return breaches, nil
 }
 
-// loadFakes returns the promised packages by name.
-func loadFakes(root string) (map[string]*types.Package, error) {
+// load returns the packages in dirs by name.
+func load(root string, dirs []string) (map[string]*types.Package, error) {
 	var patterns []string
-	for _, pkg := range promised {
-		patterns = append(patterns, "./fakes/"+pkg)
+	for _, dir := range dirs {
+		patterns = append(patterns, "./"+dir)
 	}
 	loaded, err := packages.Load(&packages.Config{Dir: root, Mode: packages.NeedName | packages.NeedTypes}, patterns...)
 	byName := map[string]*types.Package{}

@@ -27,9 +27,10 @@ func tree(t *testing.T, changes files) string {
 		"fakes/smtp/server.go":        "package smtp\nimport \"shop/fakes/base\"\ntype Server struct{ *base.Server }\n",
 		"fakes/ledger/totals.go":      "package ledger\ntype Totals struct{ Sent, Doubled int }\n",
 		"fakes/control/control.go":    "package control\nfunc Texts() {}\n",
+		"system/send/send.go":         "package send\nfunc Cancel() {}\n",
 	}
-	for _, pkg := range promised {
-		all["fakes/"+pkg+"/doc.go"] = "package " + pkg + "\n"
+	for _, dir := range promised {
+		all[dir+"/doc.go"] = "package " + filepath.Base(dir) + "\n"
 	}
 	maps.Copy(all, changes)
 	root := t.TempDir()
@@ -64,16 +65,17 @@ func TestChangesSinceTheRelease(t *testing.T) {
 		}, nil},
 		"another version table": {"migrations", files{"system/orders/orders.go": strings.Replace(ordersGo, "goose_", "v_", 1)}, []string{"goose_orders"}},
 
-		"a new name":              {"fakes", files{"fakes/smtp/more.go": "package smtp\nfunc More() {}\n"}, nil},
-		"a package that is free":  {"fakes", files{"fakes/control/control.go": "package control\n"}, nil},
-		"a removed field":         {"fakes", files{"fakes/ledger/totals.go": withoutField}, []string{"`ledger.Totals.Doubled`"}},
-		"an announced break":      {"fakes", files{"fakes/ledger/totals.go": withoutField, upgradePage: "| `ledger.Totals.Doubled` |"}, nil},
-		"another announced break": {"fakes", files{"fakes/ledger/totals.go": withoutField, upgradePage: "`ledger.Totals`"}, []string{"Doubled"}},
+		"a new name":                 {"api", files{"fakes/smtp/more.go": "package smtp\nfunc More() {}\n"}, nil},
+		"a package that is free":     {"api", files{"fakes/control/control.go": "package control\n"}, nil},
+		"a removed field":            {"api", files{"fakes/ledger/totals.go": withoutField}, []string{"`ledger.Totals.Doubled`"}},
+		"an announced break":         {"api", files{"fakes/ledger/totals.go": withoutField, upgradePage: "| `ledger.Totals.Doubled` |"}, nil},
+		"another announced break":    {"api", files{"fakes/ledger/totals.go": withoutField, upgradePage: "`ledger.Totals`"}, []string{"Doubled"}},
+		"a removed function of send": {"api", files{"system/send/send.go": ""}, []string{"`send.Cancel`"}},
 		"a removed method": {
-			"fakes", files{"fakes/base/server.go": "package base\ntype Server struct{}\n"}, []string{"`base.Server.Heal`", "`smtp.Server.Heal`"},
+			"api", files{"fakes/base/server.go": "package base\ntype Server struct{}\n"}, []string{"`base.Server.Heal`", "`smtp.Server.Heal`"},
 		},
 		"a field behind an alias": {
-			"fakes", files{"fakes/internal/core/core.go": "package core\ntype SMS struct{ To string }\n"}, []string{"`providers.SMS.Body`"},
+			"api", files{"fakes/internal/core/core.go": "package core\ntype SMS struct{ To string }\n"}, []string{"`providers.SMS.Body`"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -85,6 +87,16 @@ func TestChangesSinceTheRelease(t *testing.T) {
 				t.Errorf("the breaches are %q, want %q", breaches, c.want)
 			}
 		})
+	}
+}
+
+func TestAPackageMayBeNewerThanTheRelease(t *testing.T) {
+	without := tree(t, files{"system/send/doc.go": "", "system/send/send.go": ""})
+	if breaches, err := unannouncedBreaks(without, tree(t, nil)); err != nil || len(breaches) > 0 {
+		t.Errorf("the breaches are %q and the error is %v, want neither", breaches, err)
+	}
+	if _, err := unannouncedBreaks(without, without); err == nil {
+		t.Error("a promised package is missing, and there is no error")
 	}
 }
 

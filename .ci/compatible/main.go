@@ -1,7 +1,7 @@
 // Command compatible compares the working tree with a release. Run it in the root of the repository:
 //
 //	compatible migrations RELEASE  each migration of the release is unchanged
-//	compatible fakes RELEASE       the Go API of the documented fakes is compatible, or the upgrade page names the break
+//	compatible api RELEASE         the Go API of the promised packages is compatible, or the upgrade page names the break
 //
 // It prints one line for each breach, and nothing if there is none.
 package main
@@ -16,7 +16,7 @@ import (
 
 var checks = map[string]func(released, current string) (breaches []string, err error){
 	"migrations": changedMigrations,
-	"fakes":      unannouncedBreaks,
+	"api":        unannouncedBreaks,
 }
 
 func main() {
@@ -35,7 +35,7 @@ func main() {
 
 func run(args []string) ([]string, error) {
 	if len(args) != 2 || checks[args[0]] == nil {
-		return nil, errors.New("usage: compatible migrations|fakes RELEASE")
+		return nil, errors.New("usage: compatible migrations|api RELEASE")
 	}
 	released, err := os.MkdirTemp("", "mailproof-release-")
 	if err != nil {
