@@ -15,6 +15,8 @@ func TestDocsShowTheExamplesThatRun(t *testing.T) {
 	for _, example := range []struct{ page, block, language, file string }{
 		{"docs/fakes/smtp-server.md", "go-test", "go", "fakes/smtp/example_retry_test.go"},
 		{"docs/fakes/resend-api.md", "go-test", "go", "fakes/resendapi/example_retry_test.go"},
+		{"docs/system/send-from-go.md", "go-send", "go", "system/monolith/example_send_test.go"},
+		{"docs/system/send-from-go.md", "go-outbox", "go", "system/outbox/example_request_test.go"},
 		{"docs/fakes/replace-mailpit.md", "pytest", "python", "examples/inbox/pytest/test_reset.py"},
 		{"docs/fakes/replace-mailpit.md", "playwright", "js", "examples/inbox/playwright/reset.spec.js"},
 	} {
