@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/teststack"
+	"mailproof/system/delivery/migrations"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: makeTables}
@@ -20,7 +21,7 @@ func makeTables(ctx context.Context, url string) error {
 		return err
 	}
 	defer pool.Close()
-	return Migrate(ctx, pool)
+	return migrations.Up(ctx, pool)
 }
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }

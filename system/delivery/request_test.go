@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
+	"mailproof/system/delivery/migrations"
 	"mailproof/system/platform/migrate"
 )
 
@@ -138,10 +139,10 @@ func TestRowsOfABookingThatWasCancelledFirst(t *testing.T) {
 // Rows that an earlier release left keep their meaning.
 func TestMigrationToRequests(t *testing.T) {
 	t.Parallel()
-	pool, old, files := connect(t, servers.EmptyDatabase(t)), schema, fstest.MapFS{}
-	for _, name := range must(fs.Glob(migrationFiles, "migrations/*"))(t) {
-		if name < "migrations/00011" {
-			files[name] = &fstest.MapFile{Data: must(migrationFiles.ReadFile(name))(t)}
+	pool, old, files := connect(t, servers.EmptyDatabase(t)), migrations.Schema(), fstest.MapFS{}
+	for _, name := range must(fs.Glob(old.Files, "*"))(t) {
+		if name < "00011" {
+			files[name] = &fstest.MapFile{Data: must(fs.ReadFile(old.Files, name))(t)}
 		}
 	}
 	old.Files = files

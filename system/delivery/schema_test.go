@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"bytes"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/infra/setup"
+	"mailproof/system/delivery/migrations"
 )
 
 // separateChecks is the last version of the schema with a constraint for each rule.
@@ -47,8 +47,8 @@ func (b bench) violatedBy(assignment string) string {
 }
 
 func (b bench) migrateDownTo(version int64) {
-	files := must(fs.Sub(schema.Files, schema.Dir))(b.t)
-	provider := must(goose.NewProvider(goose.DialectPostgres, stdlib.OpenDBFromPool(b.pool), files, goose.WithTableName(schema.VersionTable)))(b.t)
+	schema := migrations.Schema()
+	provider := must(goose.NewProvider(goose.DialectPostgres, stdlib.OpenDBFromPool(b.pool), schema.Files, goose.WithTableName(schema.VersionTable)))(b.t)
 	must(provider.DownTo(b.t.Context(), version))(b.t)
 	require.NoError(b.t, provider.Close())
 }

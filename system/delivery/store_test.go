@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
+	"mailproof/system/delivery/migrations"
 )
 
 func TestConfigNamesEverythingThatIsWrong(t *testing.T) {
@@ -50,7 +52,7 @@ func TestMigrateSideBySide(t *testing.T) {
 	}
 	g, ctx := errgroup.WithContext(t.Context())
 	for _, pool := range pools {
-		g.Go(func() error { return Migrate(ctx, pool) })
+		g.Go(func() error { return migrations.Up(ctx, pool) })
 	}
 	require.NoError(t, g.Wait())
 	require.NoError(t, Migrate(t.Context(), first), "once more")
@@ -61,7 +63,7 @@ func TestMigrateSideBySide(t *testing.T) {
 	require.Equal(t, "f", identity, "old and new values in the WAL")
 	var applied int
 	require.NoError(t, first.QueryRow(t.Context(), `SELECT count(*) FROM goose_delivery WHERE version_id > 0`).Scan(&applied))
-	files, err := migrationFiles.ReadDir("migrations")
+	files, err := fs.ReadDir(migrations.Schema().Files, ".")
 	require.NoError(t, err)
 	require.Equal(t, len(files), applied, "each once")
 }

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"io/fs"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"mailproof/system/delivery/migrations"
 	"mailproof/system/platform/migrate"
 )
 
@@ -47,14 +49,14 @@ func TestUpgradeKeepsTheTimeline(t *testing.T) {
 
 // releasedSchema runs the first eight migrations, as they were released.
 func releasedSchema(t *testing.T) migrate.Schema {
-	entries, err := migrationFiles.ReadDir("migrations")
+	s := migrations.Schema()
+	entries, err := fs.ReadDir(s.Files, ".")
 	require.NoError(t, err)
 	files := fstest.MapFS{}
 	for _, e := range entries[:8] {
-		name := "migrations/" + e.Name()
-		files[name] = &fstest.MapFile{Data: must(migrationFiles.ReadFile(name))(t)}
+		name := e.Name()
+		files[name] = &fstest.MapFile{Data: must(fs.ReadFile(s.Files, name))(t)}
 	}
-	s := schema
 	s.Files, s.Skip = files, 0
 	return s
 }

@@ -16,6 +16,8 @@ import (
 	"mailproof/system/platform/amqp"
 )
 
+const wakeSQL = `SELECT pg_notify('` + channel + `', $1)`
+
 // The experiments of requirement A1-03: where and when may an order wake the workers? Each prints
 // its outcome. The wrong ways are in this file only.
 

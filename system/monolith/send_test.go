@@ -18,7 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/smtp"
-	"mailproof/system/delivery"
+	deliverytables "mailproof/system/delivery/migrations"
+	"mailproof/system/delivery/retention"
 	"mailproof/system/send"
 )
 
@@ -367,8 +368,10 @@ func TestSendToASuppressedOrErasedRecipient(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, map[string]string{"TEMPLATES": resetTemplate(t)})
 	s.send(reset("ann"))
+	ann, err := retention.NewPerson([]string{"ann@example.test"})
+	require.NoError(t, err)
 	s.operate(func(ctx context.Context, o Operator) {
-		_, err := o.Eraser().Erase(ctx, eraseRequest("ann@example.test"))
+		_, err := o.Erase(ctx, ann, false)
 		require.NoError(t, err)
 	})
 	s.run().send(reset("ann"))
@@ -387,7 +390,7 @@ func TestSendRefusesADatabaseWithoutMonolithd(t *testing.T) {
 	pool, err := pgxpool.New(t.Context(), ofNotifyd)
 	require.NoError(t, err)
 	defer pool.Close()
-	require.NoError(t, delivery.Migrate(t.Context(), pool))
+	require.NoError(t, deliverytables.Up(t.Context(), pool))
 	earlier := newShop(t, nil)
 	earlier.exec(`DROP INDEX notifications_unchecked`)
 	for url, advice := range map[string]string{servers.EmptyDatabase(t): "MONOLITHD_DATABASE_URL", ofNotifyd: "MONOLITHD_DATABASE_URL", earlier.db: "upgrade"} {

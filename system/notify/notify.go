@@ -19,6 +19,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/holds"
+	deliverytables "mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/parked"
 	"mailproof/system/delivery/retention"
 	"mailproof/system/delivery/wakeup"
@@ -83,7 +84,7 @@ func Migrate(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	if err := waitForDatabase(ctx, pool, retrier(log, metrics.New(), 5*time.Second)); err != nil {
 		return err
 	}
-	if err := delivery.Migrate(ctx, pool); err != nil {
+	if err := deliverytables.Up(ctx, pool); err != nil {
 		return err
 	}
 	if err := outbox.Migrate(ctx, cfg.DatabaseURL); err != nil {

@@ -19,6 +19,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/internal/testwait"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/migrations"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(ctx context.Context, url string) error {
@@ -27,7 +28,7 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 		return err
 	}
 	defer pool.Close()
-	return delivery.Migrate(ctx, pool)
+	return migrations.Up(ctx, pool)
 }}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }

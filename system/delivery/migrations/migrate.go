@@ -1,4 +1,6 @@
-package delivery
+// Package migrations holds the tables of package delivery. It is a package of its own, so that the users of
+// package send do not compile goose.
+package migrations
 
 import (
 	"context"
@@ -9,18 +11,21 @@ import (
 	"mailproof/system/platform/migrate"
 )
 
-//go:embed migrations/*.sql
-var migrationFiles embed.FS
+//go:embed *.sql
+var files embed.FS
 
-var schema = migrate.Schema{
-	Name: "delivery", Files: migrationFiles, Dir: "migrations",
-	VersionTable: "goose_delivery", Lock: 0x64656c6976657279, // "delivery"
-	Skip: 8, // fails on Aurora
+// Schema is for tests that build an earlier version.
+func Schema() migrate.Schema {
+	return migrate.Schema{
+		Name: "delivery", Files: files, Dir: ".",
+		VersionTable: "goose_delivery", Lock: 0x64656c6976657279, // "delivery"
+		Skip: 8, // fails on Aurora
+	}
 }
 
-// Migrate brings the schema of pool's database to the newest version. Any number
+// Up brings the schema of pool's database to the newest version. Any number
 // of processes may call it at once. pool must not go through a transaction
 // pooler.
-func Migrate(ctx context.Context, pool *pgxpool.Pool) error {
-	return migrate.Up(ctx, pool, schema)
+func Up(ctx context.Context, pool *pgxpool.Pool) error {
+	return migrate.Up(ctx, pool, Schema())
 }

@@ -21,6 +21,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/copies"
+	"mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/retention"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/testkit/explaintest"
@@ -32,7 +33,7 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 		return err
 	}
 	defer pool.Close()
-	return delivery.Migrate(ctx, pool)
+	return migrations.Up(ctx, pool)
 }}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }

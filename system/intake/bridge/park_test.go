@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/parked"
 	"mailproof/system/platform/kafka"
 	"mailproof/system/platform/metrics"
@@ -72,7 +73,7 @@ func newPool(t *testing.T) *pgxpool.Pool {
 	pool, err := pgxpool.New(t.Context(), url)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	require.NoError(t, delivery.Migrate(t.Context(), pool))
+	require.NoError(t, migrations.Up(t.Context(), pool))
 	require.NoError(t, parked.Migrate(t.Context(), url))
 	return pool
 }

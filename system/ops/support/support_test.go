@@ -22,6 +22,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	deliverytables "mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/parked"
 	"mailproof/system/delivery/wakeup"
 	"mailproof/system/ops/readiness"
@@ -40,7 +41,7 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 		return err
 	}
 	defer pool.Close()
-	return delivery.Migrate(ctx, pool)
+	return deliverytables.Up(ctx, pool)
 }}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }

@@ -27,6 +27,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
+	deliverytables "mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/suppressions"
 	"mailproof/system/mail"
 	"mailproof/system/outbox"
@@ -42,7 +43,7 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 		return err
 	}
 	defer pool.Close()
-	if err := delivery.Migrate(ctx, pool); err != nil {
+	if err := deliverytables.Up(ctx, pool); err != nil {
 		return err
 	}
 	if err := outbox.Migrate(ctx, url); err != nil {

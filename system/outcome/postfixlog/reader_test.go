@@ -27,6 +27,7 @@ import (
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	deliverytables "mailproof/system/delivery/migrations"
 	"mailproof/system/mail"
 	"mailproof/system/outbox"
 	"mailproof/system/outcome/bounce"
@@ -42,7 +43,7 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 		return err
 	}
 	defer pool.Close()
-	if err := delivery.Migrate(ctx, pool); err != nil {
+	if err := deliverytables.Up(ctx, pool); err != nil {
 		return err
 	}
 	if err := outbox.Migrate(ctx, url); err != nil {

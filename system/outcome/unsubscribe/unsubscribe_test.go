@@ -20,6 +20,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/migrations"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(ctx context.Context, url string) error {
@@ -28,7 +29,7 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 		return err
 	}
 	defer pool.Close()
-	return delivery.Migrate(ctx, pool)
+	return migrations.Up(ctx, pool)
 }}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }

@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/migrations"
 	"mailproof/system/platform/pgsession"
 	"mailproof/system/testkit/explaintest"
 )
@@ -24,7 +25,7 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 		return err
 	}
 	defer pool.Close()
-	return delivery.Migrate(ctx, pool)
+	return migrations.Up(ctx, pool)
 }}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }

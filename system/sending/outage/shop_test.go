@@ -17,6 +17,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
+	"mailproof/system/delivery/migrations"
 	"mailproof/system/platform/metrics"
 )
 
@@ -26,7 +27,7 @@ var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(c
 		return err
 	}
 	defer pool.Close()
-	return delivery.Migrate(ctx, pool)
+	return migrations.Up(ctx, pool)
 }}
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }

@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/migrations"
 	"mailproof/system/platform/pgsession"
 )
 
@@ -26,7 +27,7 @@ func TestCapsHoldForConcurrentSenders(t *testing.T) {
 	pool, err := pgsession.Pool(ctx, servers.NewDatabase(t)+"&default_transaction_isolation=repeatable%20read", "test", 12, 0)
 	require.NoError(t, err)
 	defer pool.Close()
-	require.NoError(t, delivery.Migrate(ctx, pool))
+	require.NoError(t, migrations.Up(ctx, pool))
 	caps, store := Caps{DB: pool, Total: 5, PerRecipient: 3}, delivery.New(pool, delivery.Config{MaxAttempts: 1})
 	race := func(to string, refusal error) (allowed []delivery.Row) {
 		rows, errs := make([]delivery.Row, 12), make([]error, 12)

@@ -29,6 +29,7 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/delivery/migrations"
 	"mailproof/system/outbox"
 )
 
@@ -94,7 +95,7 @@ func prepare(ctx context.Context, url, reset string, o options) error {
 		return err
 	}
 	defer pool.Close()
-	if err := errors.Join(delivery.Migrate(ctx, pool), outbox.Migrate(ctx, url)); err != nil {
+	if err := errors.Join(migrations.Up(ctx, pool), outbox.Migrate(ctx, url)); err != nil {
 		return err
 	}
 	for _, sql := range []string{reset, fmt.Sprintf(fillMails, o.rows, o.rate), fillBytes, fmt.Sprintf(fillOutbox, o.rows, o.rate), "VACUUM ANALYZE"} {
