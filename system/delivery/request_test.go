@@ -153,7 +153,7 @@ func TestMigrationToRequests(t *testing.T) {
 		b.exec(`INSERT INTO notifications (id, dedupe_key, booking_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit)
 VALUES (gen_random_uuid(), $1, $2, $3, $4, $5, $6, '{}', 'PENDING', 1, 4)`, r.DedupeKey, r.BookingID, r.EventID, r.Type, r.Channel, r.Recipient)
 	}
-	require.NoError(t, Migrate(t.Context(), pool))
+	require.NoError(t, migrations.Up(t.Context(), pool))
 
 	b.send(must(b.ByKey(t.Context(), ticket("b1").DedupeKey))(t))
 	require.Equal(t, Dead, b.refusedClaim(must(b.ByKey(t.Context(), sms.DedupeKey))(t).ID).Status, "the tickets' lane sends no SMS")

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
+	"mailproof/system/delivery/migrations"
 )
 
 const retention = 8 * 24 * time.Hour
@@ -86,7 +87,7 @@ func TestTheMigrationFindsCampaignsThatHaveLostRowsBefore(t *testing.T) {
 			b.exec(`UPDATE notifications SET status = 'DEAD', changed_at = now() - $1::text::interval WHERE campaign_id = 'spring'`, c.deadFor)
 			b.exec(`UPDATE notifications SET changed_at = now() - $1::text::interval WHERE campaign_id = 'summer'`, c.oldestSent)
 			b.exec(`INSERT INTO unsigned_campaigns VALUES ('summer'), ('winter')`)
-			require.NoError(t, Migrate(t.Context(), b.pool))
+			require.NoError(t, migrations.Up(t.Context(), b.pool))
 			for campaign, purged := range map[string]bool{"spring": c.purged, "summer": false, "winter": true} {
 				require.Equal(t, purged, must(b.CampaignPurged(t.Context(), campaign))(t), campaign)
 			}

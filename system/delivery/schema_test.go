@@ -82,7 +82,7 @@ func TestTheConstraintAndLZ4NeitherScanNorRewriteATable(t *testing.T) {
 		ALTER TABLE notifications ADD CONSTRAINT notifications_rescues_check CHECK (rescues >= 0) NOT VALID`)
 	before := b.number(files)
 
-	require.NoError(t, Migrate(t.Context(), b.pool))
+	require.NoError(t, migrations.Up(t.Context(), b.pool))
 	require.Equal(t, before, b.number(files))
 
 	b.exec(`INSERT INTO notification_mails SELECT id, repeat('text', 2000)::bytea FROM notifications`)

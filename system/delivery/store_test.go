@@ -55,7 +55,7 @@ func TestMigrateSideBySide(t *testing.T) {
 		g.Go(func() error { return migrations.Up(ctx, pool) })
 	}
 	require.NoError(t, g.Wait())
-	require.NoError(t, Migrate(t.Context(), first), "once more")
+	require.NoError(t, migrations.Up(t.Context(), first), "once more")
 
 	var identity string
 	require.NoError(t, first.QueryRow(t.Context(),

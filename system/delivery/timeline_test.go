@@ -23,7 +23,7 @@ func TestLeaseIsTakenOverWithoutTheLogPosition(t *testing.T) {
 	require.NoError(t, err)
 	pool := connect(t, url)
 	require.ErrorContains(t, migrate.Up(t.Context(), pool, releasedSchema(t)), "wal_level")
-	require.NoError(t, Migrate(t.Context(), pool))
+	require.NoError(t, migrations.Up(t.Context(), pool))
 	require.NoError(t, migrate.Up(t.Context(), pool, releasedSchema(t)), "the earlier release misses no migration")
 
 	cfg := testConfig(AtLeastOnce)
@@ -42,7 +42,7 @@ func TestUpgradeKeepsTheTimeline(t *testing.T) {
 	require.NoError(t, migrate.Up(t.Context(), pool, releasedSchema(t)))
 	var before, after time.Time
 	require.NoError(t, pool.QueryRow(t.Context(), `SELECT accepts_writes_since()`).Scan(&before))
-	require.NoError(t, Migrate(t.Context(), pool))
+	require.NoError(t, migrations.Up(t.Context(), pool))
 	require.NoError(t, pool.QueryRow(t.Context(), `SELECT accepts_writes_since()`).Scan(&after))
 	require.Equal(t, before, after)
 }
