@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
@@ -50,16 +51,16 @@ const (
 // bookings continue and a campaign waits; a second campaign expires before RabbitMQ is available again.
 // Then the whole backlog is sent at once, and the mail API answers 429. Nobody repairs anything: the
 // backlog drains as the API allows, tickets first, and expired marketing is not sent.
-func brokerOutage() Scenario {
-	s := Scenario{
+func brokerOutage() runner.Scenario {
+	s := runner.Scenario{
 		Name:               "broker-outage",
 		Title:              "RabbitMQ fails at peak; the backlog drains under 429, tickets first, expired marketing is not sent",
 		Proves:             []string{"CASE-2", "OB-10", "OB-11", "M6-01", "M6-17"},
-		Variants:           []Variant{idempotentHTTP()},
+		Variants:           []runner.Variant{runner.IdempotentHTTP()},
 		Minimums:           evidence.Minimums{Confirmed: 500, Faults: 3},
 		Checks:             append(infraChecks(), "throttle-is-honoured", "expiry-is-honoured", "outage-backlog", "urgent-first", "expired-not-sent"),
-		System:             fast(),
-		Load:               Load{Baseline: 20, Bookings: 4000, PerSecond: bookingRate, UntilFaultsEnd: true},
+		System:             runner.FastSystem(),
+		Load:               runner.Load{Baseline: 20, Bookings: 4000, PerSecond: bookingRate, UntilFaultsEnd: true},
 		FaultNames:         []string{faults.ThrottleName, faultCampaigns, faultMajority},
 		FaultsUntilSettled: true,
 		Quiesce:            4 * time.Minute,
@@ -76,18 +77,18 @@ func brokerOutage() Scenario {
 		// The same number as for tickets. It is also the burst of marketing's rate limit.
 		"NOTIFYD_MARKETING_PARALLEL": "4",
 	}
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		w := newWaiting(env)
 		all := []faults.Fault{faults.Throttle(env.Mail, throttleLimit, throttleWindow), w}
-		return append(all, outagesInTurn(env, env.outage(faultMajority, faults.Params{Until: w.meanwhile}))...)
+		return append(all, outagesInTurn(env, env.Outage(faultMajority, faults.Params{Until: w.meanwhile}))...)
 	}
 	return s
 }
 
 // waiting is the two campaigns, as a fault.
 type waiting struct {
-	env            *Env
-	lasting, stale *marketing
+	env            *runner.Env
+	lasting, stale *runner.Marketing
 
 	// askStale submits the second campaign, nil where the first was not submitted. Its answer
 	// may come some time after the outage.
@@ -98,17 +99,17 @@ type waiting struct {
 	failed   error
 }
 
-func newWaiting(env *Env) *waiting {
+func newWaiting(env *runner.Env) *waiting {
 	return &waiting{
 		env: env, taken: map[string]targets.CampaignResult{},
-		lasting: newMarketing(env, lastingCampaign, "reader", lastingMails),
-		stale:   newMarketing(env, staleCampaign, "guest-list", staleMails),
+		lasting: runner.NewMarketing(env, lastingCampaign, "reader", lastingMails),
+		stale:   runner.NewMarketing(env, staleCampaign, "guest-list", staleMails),
 	}
 }
 
 func (*waiting) Name() string       { return faultCampaigns }
 func (*waiting) Target() string     { return "campaign" }
-func (w *waiting) Available() error { return w.lasting.available() }
+func (w *waiting) Available() error { return w.lasting.CheckTarget() }
 
 // Inject submits the campaign that waits through the outage.
 func (w *waiting) Inject(ctx context.Context) error {
@@ -116,11 +117,11 @@ func (w *waiting) Inject(ctx context.Context) error {
 	return w.handOver(ctx, w.lasting, time.Time{})
 }
 
-func (w *waiting) handOver(ctx context.Context, m *marketing, expires time.Time) error {
-	result, err := m.handOver(ctx, expires)
+func (w *waiting) handOver(ctx context.Context, m *runner.Marketing, expires time.Time) error {
+	result, err := m.HandOver(ctx, expires)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.taken[m.id] = result
+	w.taken[m.ID] = result
 	return err
 }
 
@@ -137,7 +138,7 @@ func (w *waiting) meanwhile(ctx context.Context) error {
 		})
 	}
 	end := time.Now().Add(goneBound)
-	return infra.Until(ctx, pollEvery, func() (bool, error) {
+	return infra.Until(ctx, runner.PollEvery, func() (bool, error) {
 		return time.Now().After(end) || time.Now().After(expires) && w.piledUp(ctx), nil
 	})
 }
@@ -145,14 +146,14 @@ func (w *waiting) meanwhile(ctx context.Context) error {
 // piledUp reports whether enough tickets wait, and every email of the second
 // campaign has its row.
 func (w *waiting) piledUp(ctx context.Context) bool {
-	tickets, err := w.env.pendingTickets(ctx)
+	tickets, err := w.env.PendingTickets(ctx)
 	if err != nil {
 		return false
 	}
 	if tickets < outageTickets || w.askStale == nil {
 		return tickets >= outageTickets
 	}
-	total, err := w.stale.target.CampaignTotal(ctx, w.stale.id)
+	total, err := w.stale.Campaigner.CampaignTotal(ctx, w.stale.ID)
 	return err == nil && total == staleMails
 }
 
@@ -166,7 +167,7 @@ func (w *waiting) Remove(context.Context) error {
 
 // Witness counts the first campaign's emails at the mail server. The system's own count is no evidence.
 func (w *waiting) Witness(context.Context) (faults.Witness, error) {
-	seen := w.lasting.delivered()
+	seen := w.lasting.Delivered()
 	if seen == 0 {
 		return faults.Witness{}, nil
 	}
@@ -175,7 +176,7 @@ func (w *waiting) Witness(context.Context) (faults.Witness, error) {
 	before, during := w.taken[lastingCampaign], w.taken[staleCampaign]
 	return faults.Witness{
 		Text: fmt.Sprintf("%d marketing emails were accepted before the outage, %d reached the mail API; %d were accepted that were asked for during it, %d did",
-			before.New+before.Known, seen, during.New+during.Known, w.stale.delivered()),
+			before.New+before.Known, seen, during.New+during.Known, w.stale.Delivered()),
 		Count: before.New + before.Known,
 	}, nil
 }
@@ -360,7 +361,7 @@ func checkExpiredNotSent(c *checking) {
 			// A slow harness sees the broker's return late.
 			c.slowed(evidence.Span{From: asked.Call, To: b.resumed}, key, "it was delivered, and it had expired before the broker was available again")
 		case m.State() != "expired":
-			c.behindOrSlowed(unfinished(m.State()), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
+			c.behindOrSlowed(runner.IsUnfinished(m.State()), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
 		default:
 			laid++
 		}

@@ -12,6 +12,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
@@ -33,16 +34,16 @@ const (
 // campaignIntake submits one campaign from two callers at once, each in its own order and spelling,
 // while the mail service is killed. Some readers do not exist, others are accepted later. Each reader
 // has one row and at most one email, and none is lost.
-func campaignIntake() Scenario {
-	s := Scenario{
+func campaignIntake() runner.Scenario {
+	s := runner.Scenario{
 		Name:     "campaign-intake",
 		Title:    "two callers hand one campaign over while notifyd is killed",
 		Proves:   []string{"AC3", "M6-01", "M6-16", "C-14"},
-		Variants: []Variant{atLeastOnce()},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 500, Faults: 3},
-		Checks:   append(everyEmail(), everyReader, "calls-are-cut-off"),
-		System:   fast(),
-		Load:     Load{Baseline: 20, Bookings: 520, PerSecond: 25},
+		Checks:   append(runner.EveryEmail(), everyReader, "calls-are-cut-off"),
+		System:   runner.FastSystem(),
+		Load:     runner.Load{Baseline: 20, Bookings: 520, PerSecond: 25},
 		// The mail server must reject unknown readers until the end.
 		FaultsUntilSettled: true,
 		FaultNames:         []string{"refusals", "kill-at-random", faultTwoCallers},
@@ -55,7 +56,7 @@ func campaignIntake() Scenario {
 	// A worker that is killed after publishing a dead letter leaves a second one, until the
 	// service compares dead letters and rows.
 	s.System.DLQSyncEvery = time.Second
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		kills := faults.NewKillAtRandom(env.Process("notifyd-1"), drawGaps(env.Rand("kills"), campaignKills, 2*time.Second, 5*time.Second), new(sync.Mutex))
 		return []faults.Fault{refusalsOf(env, readerResponses()), kills, newTwoCallers(env)}
 	}
@@ -74,9 +75,9 @@ func readerResponses() []response {
 // twoCallers are the callers, as a fault: it is over when both were acknowledged.
 type twoCallers struct {
 	*faults.Task
-	env     *Env
-	callers []*marketing
-	later   *marketing // is submitted first: whoever submits a reader again changes nothing
+	env     *runner.Env
+	callers []*runner.Marketing
+	later   *runner.Marketing // is submitted first: whoever submits a reader again changes nothing
 
 	mu  sync.Mutex
 	got []targets.CampaignResult
@@ -84,11 +85,11 @@ type twoCallers struct {
 
 var _ faults.Background = (*twoCallers)(nil)
 
-func newTwoCallers(env *Env) *twoCallers {
-	first := newMarketing(env, "spring", "reader", 0)
-	second := newMarketing(env, "spring", "reader", 0)
-	c := &twoCallers{Task: faults.NewTask(), env: env, callers: []*marketing{first, second}}
-	if first.target == nil {
+func newTwoCallers(env *runner.Env) *twoCallers {
+	first := runner.NewMarketing(env, "spring", "reader", 0)
+	second := runner.NewMarketing(env, "spring", "reader", 0)
+	c := &twoCallers{Task: faults.NewTask(), env: env, callers: []*runner.Marketing{first, second}}
+	if first.Campaigner == nil {
 		return c
 	}
 	var deal []string
@@ -96,28 +97,28 @@ func newTwoCallers(env *Env) *twoCallers {
 		deal = append(deal, slices.Repeat([]string{f.name}, f.share)...)
 	}
 	for i := range campaignReaders {
-		first.add(fmt.Sprintf("%s%05d@subscribers.test", deal[i%len(deal)], i+1))
+		first.Add(fmt.Sprintf("%s%05d@subscribers.test", deal[i%len(deal)], i+1))
 	}
-	c.later = newMarketing(env, "spring", "reader", 0)
-	for _, to := range first.recipients[:laterReaders] {
-		c.later.add(to)
+	c.later = runner.NewMarketing(env, "spring", "reader", 0)
+	for _, to := range first.Recipients[:laterReaders] {
+		c.later.Add(to)
 	}
-	for _, to := range slices.Backward(first.recipients) {
-		second.add(strings.Replace(to, "@subscribers.test", "@SUBSCRIBERS.test", 1))
+	for _, to := range slices.Backward(first.Recipients) {
+		second.Add(strings.Replace(to, "@subscribers.test", "@SUBSCRIBERS.test", 1))
 	}
 	// Each list names its first hundred twice, in another spelling.
 	for _, m := range c.callers {
-		for _, to := range m.recipients[:100] {
-			m.add(strings.Replace(to, "@subscribers.test", "@Subscribers.TEST", 1))
+		for _, to := range m.Recipients[:100] {
+			m.Add(strings.Replace(to, "@subscribers.test", "@Subscribers.TEST", 1))
 		}
-		m.pace = campaignCall
+		m.Pace = campaignCall
 	}
 	return c
 }
 
 func (*twoCallers) Name() string       { return faultTwoCallers }
 func (*twoCallers) Target() string     { return "campaign" }
-func (c *twoCallers) Available() error { return c.callers[0].available() }
+func (c *twoCallers) Available() error { return c.callers[0].CheckTarget() }
 
 func (c *twoCallers) Progress() (made, of int) {
 	c.mu.Lock()
@@ -127,8 +128,8 @@ func (c *twoCallers) Progress() (made, of int) {
 
 func (c *twoCallers) Inject(ctx context.Context) error {
 	c.Start(ctx, func(ctx context.Context) error {
-		c.later.sendAfter = time.Now().Add(sendLater)
-		if _, err := c.later.handOver(ctx, time.Time{}); err != nil {
+		c.later.SendAfter = time.Now().Add(sendLater)
+		if _, err := c.later.HandOver(ctx, time.Time{}); err != nil {
 			return err
 		}
 		errs := make(chan error, 2)
@@ -140,8 +141,8 @@ func (c *twoCallers) Inject(ctx context.Context) error {
 	return nil
 }
 
-func (c *twoCallers) call(ctx context.Context, m *marketing) error {
-	got, err := m.handOver(ctx, time.Time{})
+func (c *twoCallers) call(ctx context.Context, m *runner.Marketing) error {
+	got, err := m.HandOver(ctx, time.Time{})
 	if err != nil {
 		return err
 	}
@@ -168,7 +169,7 @@ func (c *twoCallers) Witness(context.Context) (faults.Witness, error) {
 		return faults.Witness{}, nil
 	}
 	return faults.Witness{Text: fmt.Sprintf("%d lines in two calls for %d recipients, %d emails kept by the mail server",
-		len(c.callers[0].recipients)+len(c.callers[1].recipients), campaignReaders, stored), Count: stored}, nil
+		len(c.callers[0].Recipients)+len(c.callers[1].Recipients), campaignReaders, stored), Count: stored}, nil
 }
 
 const (
@@ -210,7 +211,7 @@ func checkReader(c *checking, m *verify.Mail) {
 	case gone && state == "sent", !gone && state == "dead":
 		c.slowed(c.Lifetime(m.Key), m.Key, fmt.Sprintf("its recipient is %s, and its state is %s", recipientOf(m), state))
 	case state != "sent" && state != "dead" && state != "unknown":
-		c.behindOrSlowed(unfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
+		c.behindOrSlowed(runner.IsUnfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
 	}
 }
 

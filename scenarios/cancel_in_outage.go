@@ -7,6 +7,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -29,17 +30,17 @@ const (
 )
 
 // cancelInOutage has two instances, because an empty group that several join takes longest to read again.
-func cancelInOutage() Scenario {
-	s := Scenario{
+func cancelInOutage() runner.Scenario {
+	s := runner.Scenario{
 		Name:       "cancel-in-outage",
 		Title:      "bookings are cancelled while no notifyd can read events for 45 s, and their reminders and retries fall due meanwhile",
 		Proves:     []string{"A2-10", "C-04", "C-08"},
 		Minimums:   evidence.Minimums{Confirmed: outageCustomers, Faults: 1},
-		Checks:     append(everyEmail(), cancellationsComeFirst),
+		Checks:     append(runner.EveryEmail(), cancellationsComeFirst),
 		System:     handoverCase{program: "notifyd"}.system(),
-		Load:       Load{Baseline: outageCustomers, PerSecond: 10},
+		Load:       runner.Load{Baseline: outageCustomers, PerSecond: 10},
 		FaultNames: []string{faultAllInstancesWait},
-		Faults: func(env *Env) []faults.Fault {
+		Faults: func(env *runner.Env) []faults.Fault {
 			return faults.Sequence(evidence.Now, nil, outageOfAllInstances(env))
 		},
 		Quiesce:   2 * time.Minute, // notifyd may wait a minute for its backlog
@@ -47,7 +48,7 @@ func cancelInOutage() Scenario {
 		Exclusive: true, // an alarm blocks the whole cluster
 	}
 	for _, kind := range []string{outageOfPostgres, outageOfRabbitMQ, outageByRestart, outageWithSilentBroker, outageByAlarm} {
-		s.Variants = append(s.Variants, Variant{Policy: atLeastOnce().Policy, procedure: kind})
+		s.Variants = append(s.Variants, runner.Variant{Policy: runner.AtLeastOnce().Policy, Procedure: kind})
 	}
 	return s
 }
@@ -57,14 +58,14 @@ func checkCancellationsComeFirst(c *checking) {
 		lastTicket := f.End
 		for _, key := range c.Keys {
 			m := c.Mails[key]
-			i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return Deed(o.Name) == Cancel && o.Outcome == evidence.OpOK })
+			i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return runner.Deed(o.Name) == runner.Cancel && o.Outcome == evidence.OpOK })
 			if i >= 0 {
 				checkIsNotOvertaken(c, f, m, m.Ops[i].Return)
-			} else if request := firstAcknowledged(m); request != nil && request.Name != evidence.OpNotify {
+			} else if request := runner.FirstAcknowledged(m); request != nil && request.Name != evidence.OpNotify {
 				lastTicket = max(lastTicket, acceptedAt(m))
 			}
 		}
-		c.measure("longest wait of a ticket", seconds(lastTicket-f.End), "s", "from the end of the outage to the mail server")
+		c.measure("longest wait of a ticket", runner.Seconds(lastTicket-f.End), "s", "from the end of the outage to the mail server")
 	}
 }
 
@@ -74,7 +75,7 @@ func checkIsNotOvertaken(c *checking, f evidence.Fault, m *verify.Mail, cancelle
 		return // the ticket of a booking with a reminder
 	}
 	c.looked(1)
-	text := fmt.Sprintf("the email was sent %.1f s after its booking was cancelled", seconds(arrived-cancelled))
+	text := fmt.Sprintf("the email was sent %.1f s after its booking was cancelled", runner.Seconds(arrived-cancelled))
 	switch {
 	case arrived == 0:
 	case arrived < cancelled:

@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/faults/proxy"
+	"mailproof/harness/runner"
 	"mailproof/internal/sleep"
 )
 
@@ -36,17 +37,17 @@ const (
 
 // jointOutage is one run of a variant of cancel-in-outage.
 type jointOutage struct {
-	env        *Env
+	env        *runner.Env
 	kind       string
-	customers  *clients
+	customers  *runner.Clients
 	instances  []configurable
 	begin, end func(context.Context) error
-	rerouted   bool      // the instances need a restart to use their proxy
-	retried    []Booking // their tickets wait for a retry
+	rerouted   bool             // the instances need a restart to use their proxy
+	retried    []runner.Booking // their tickets wait for a retry
 }
 
-func outageOfAllInstances(env *Env) faults.Outage {
-	j := &jointOutage{env: env, kind: env.Variant.procedure, customers: newClients(env.Target, evidence.Now, env.Record)}
+func outageOfAllInstances(env *runner.Env) faults.Outage {
+	j := &jointOutage{env: env, kind: env.Variant.Procedure, customers: runner.NewClients(env.Target, evidence.Now, env.Record)}
 	o := faults.Outage{
 		Title: faultAllInstancesWait, Target: "every notifyd", Processes: []string{"notifyd-1", "notifyd-2"},
 		Prepare: j.prepare, Inject: j.inject,
@@ -165,14 +166,14 @@ func (j *jointOutage) failFirstAttempts(ctx context.Context) error {
 		return err
 	}
 	defer j.env.Mail.RemoveRule(rule)
-	j.retried = groupOfCustomers(j.env, "retried", retriedTickets, 0)
-	j.customers.drive(ctx, evidence.Now(), j.retried, nil)
+	j.retried = runner.GroupOfCustomers(j.env, "retried", retriedTickets, 0)
+	j.customers.Drive(ctx, evidence.Now(), j.retried, nil)
 	awaitUntil(ctx, time.Now().Add(outageReminderAfter), func() bool { return j.retriesWait(ctx) }) // inject looks again
 	return ctx.Err()
 }
 
 func (j *jointOutage) retriesWait(ctx context.Context) bool {
-	return !slices.ContainsFunc(j.retried, func(b Booking) bool {
+	return !slices.ContainsFunc(j.retried, func(b runner.Booking) bool {
 		state, err := j.env.Site().Desk.State(ctx, j.env.Target.Key(b.ID, 1))
 		return err != nil || state != "failed"
 	})
@@ -187,8 +188,8 @@ func (j *jointOutage) inject(ctx context.Context) (faults.Witness, error) {
 	if !j.retriesWait(ctx) {
 		return faults.Witness{}, ctx.Err()
 	}
-	sold := groupOfCustomers(j.env, "during", outageCustomers, handoverPace)
-	j.customers.drive(ctx, evidence.Now(), sold, nil) // first, so that each bridge is stuck with a ticket
+	sold := runner.GroupOfCustomers(j.env, "during", outageCustomers, handoverPace)
+	j.customers.Drive(ctx, evidence.Now(), sold, nil) // first, so that each bridge is stuck with a ticket
 	if j.kind == outageByRestart || j.kind == outageWithSilentBroker {
 		if err := j.repeatEvents(ctx, sold); err != nil {
 			return faults.Witness{}, err
@@ -196,7 +197,7 @@ func (j *jointOutage) inject(ctx context.Context) (faults.Witness, error) {
 	}
 	reminded := j.env.Plan.Baseline[keptReminders:]
 	for _, b := range slices.Concat(j.retried, reminded) {
-		if err := j.customers.step(ctx, b, Cancel, 1); err != nil {
+		if err := j.customers.Step(ctx, b, runner.Cancel, 1); err != nil {
 			return faults.Witness{}, err
 		}
 	}
@@ -210,11 +211,11 @@ func (j *jointOutage) inject(ctx context.Context) (faults.Witness, error) {
 	return faults.Witness{Text: text, Count: 1}, nil
 }
 
-func (j *jointOutage) repeatEvents(ctx context.Context, bookings []Booking) error {
+func (j *jointOutage) repeatEvents(ctx context.Context, bookings []runner.Booking) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(eventProducers)
 	for i := range eventsAhead {
-		all.Go(func() error { return j.customers.step(ctx, bookings[i%len(bookings)], ConfirmAgain, 1) })
+		all.Go(func() error { return j.customers.Step(ctx, bookings[i%len(bookings)], runner.ConfirmAgain, 1) })
 	}
 	return all.Wait()
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/runner"
 	"mailproof/internal/spelling"
 )
 
@@ -22,8 +23,8 @@ type Draw struct {
 }
 
 // All is every scenario, in the order in which they are run.
-func All(d Draw) []Scenario {
-	return append(slices.Concat([]Scenario{
+func All(d Draw) []runner.Scenario {
+	return append(slices.Concat([]runner.Scenario{
 		wholeFlood(),
 		lostReply(),
 		reconcileLog(),
@@ -38,7 +39,7 @@ func All(d Draw) []Scenario {
 		cancelRaces(),
 		withSMS(permanentErrors(), 10, invalidNumber, optedOutNumber, failsOnceNumber, failsAlwaysNumber, acceptedNumber),
 		mailServerDown(),
-		providerFailover(idempotent(), atMostOnce(), atLeastOnce()),
+		providerFailover(runner.Idempotent(), runner.AtMostOnce(), runner.AtLeastOnce()),
 		failoverTime("failover-refused", "the primary provider refuses connections, and single emails must reach the backup in time", "mail-server-down", failoverLimit),
 		failoverTime("failover-silent", "the primary provider is silent, and single emails must reach the backup in time", faultProviderSilent, silentLimit),
 		stalledDomain(),
@@ -75,7 +76,7 @@ func All(d Draw) []Scenario {
 func ShortOf(seed uint64) []string {
 	failover := []string{"idempotent", "at-most-once", "at-least-once"}[seed%3]
 	return []string{
-		wholeFloodName + "/" + defaultPolicies().Name(), "duplicate-events", "kill-mid-send/at-least-once", "smtp-rejects-all",
+		wholeFloodName + "/" + runner.DefaultPolicies().Name(), "duplicate-events", "kill-mid-send/at-least-once", "smtp-rejects-all",
 		"permanent-errors", "queue-leader-lost", "lost-reply/idempotent", "lost-reply/idempotent-http", "dlq-replay",
 		"mail-server-down", "cancel-races", "provider-limits-short", "provider-failover/" + failover,
 	}
@@ -93,9 +94,9 @@ func Short() []string {
 // Select returns what names asks for, in the order of All: scenarios, variants
 // ("kill-mid-send/at-most-once"), experiments ("lab-flag"), or the scenario of an acceptance
 // criterion ("ac5"). No names means all that are not on demand.
-func Select(all []Scenario, names []string) ([]Scenario, error) {
+func Select(all []runner.Scenario, names []string) ([]runner.Scenario, error) {
 	if len(names) == 0 {
-		return slices.DeleteFunc(slices.Clone(all), func(s Scenario) bool { return s.OnDemand }), nil
+		return slices.DeleteFunc(slices.Clone(all), func(s runner.Scenario) bool { return s.OnDemand }), nil
 	}
 	names = withoutAliases(names)
 	wanted := map[string][]string{} // scenario → policies, empty: every one
@@ -112,7 +113,7 @@ func Select(all []Scenario, names []string) ([]Scenario, error) {
 			chosenExperiments = experimentNames()
 		}
 		name, policy, narrowed := strings.Cut(n, "/")
-		i := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == name })
+		i := slices.IndexFunc(all, func(s runner.Scenario) bool { return s.Name == name })
 		if i < 0 {
 			return nil, unknownScenario(n, all)
 		}
@@ -120,14 +121,14 @@ func Select(all []Scenario, names []string) ([]Scenario, error) {
 			wanted[name] = nil
 			continue
 		}
-		if !slices.ContainsFunc(all[i].Variants, func(v Variant) bool { return v.Name() == policy }) {
+		if !slices.ContainsFunc(all[i].Variants, func(v runner.Variant) bool { return v.Name() == policy }) {
 			return nil, fmt.Errorf("scenario %s has no variant %q; it has %s", name, policy, strings.Join(policies(all[i]), ", "))
 		}
 		if have, seen := wanted[name]; !seen || have != nil {
 			wanted[name] = append(have, policy)
 		}
 	}
-	var chosen []Scenario
+	var chosen []runner.Scenario
 	for _, s := range all {
 		keep, ok := wanted[s.Name]
 		if !ok {
@@ -137,14 +138,14 @@ func Select(all []Scenario, names []string) ([]Scenario, error) {
 			s = experiments(chosenExperiments...)
 		}
 		if keep != nil {
-			s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v Variant) bool { return !slices.Contains(keep, v.Name()) })
+			s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v runner.Variant) bool { return !slices.Contains(keep, v.Name()) })
 		}
 		chosen = append(chosen, s)
 	}
 	return chosen, nil
 }
 
-func unknownScenario(given string, all []Scenario) error {
+func unknownScenario(given string, all []runner.Scenario) error {
 	if strings.HasPrefix(filepath.Ext(given), ".json") {
 		return fmt.Errorf("no scenario is called %q; to run a file, use --schedule", given)
 	}
@@ -176,7 +177,7 @@ func withoutAliases(names []string) []string {
 	return plain
 }
 
-func list(all []Scenario) []string {
+func list(all []runner.Scenario) []string {
 	names := make([]string, len(all))
 	for i, s := range all {
 		names[i] = s.Name
@@ -184,7 +185,7 @@ func list(all []Scenario) []string {
 	return names
 }
 
-func policies(s Scenario) []string {
+func policies(s runner.Scenario) []string {
 	names := make([]string, len(s.Variants))
 	for i, v := range s.Variants {
 		names[i] = v.Name()
@@ -201,11 +202,11 @@ const monolithPrefix = "mono-"
 var keptSchedules embed.FS
 
 // kept returns the scenarios of these schedules.
-func kept() (all []Scenario) {
+func kept() (all []runner.Scenario) {
 	files, err := fs.Glob(keptSchedules, "testdata/schedules/*.json")
 	for _, file := range files {
 		body, reading := keptSchedules.ReadFile(file)
-		schedule, loading := parseSchedule(file, body)
+		schedule, loading := runner.ParseSchedule(file, body)
 		scenario, drawing := schedule.Scenario("schedule-" + strings.TrimSuffix(path.Base(file), ".json"))
 		all, err = append(all, scenario), errors.Join(err, reading, loading, drawing)
 	}
@@ -216,4 +217,4 @@ func kept() (all []Scenario) {
 }
 
 // NewEvaluator returns the evaluator for saved runs of the catalogue's scenarios.
-func NewEvaluator() Evaluator { return Evaluator{Scenarios: All(Draw{}), Checks: Checks} }
+func NewEvaluator() runner.Evaluator { return runner.Evaluator{Scenarios: All(Draw{}), Checks: Checks} }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
@@ -12,14 +13,14 @@ import (
 
 type boundCheck struct {
 	check
-	runner *runnerFindings
+	findings *runner.Findings
 }
 
 func (b boundCheck) Name() string      { return b.name }
 func (b boundCheck) Statement() string { return b.statement }
 
 func (b boundCheck) Check(e *verify.Evidence) verify.Outcome {
-	c := &checking{Evidence: e, runner: b.runner, name: b.name}
+	c := &checking{Evidence: e, findings: b.findings, name: b.name}
 	b.run(c)
 	if c.out.Looked == 0 && len(c.out.Findings) == 0 {
 		c.find(verify.Invalid, "", "the run holds nothing that this check looks at")
@@ -30,15 +31,15 @@ func (b boundCheck) Check(e *verify.Evidence) verify.Outcome {
 // checking is the evidence that a check reads, and what it finds.
 type checking struct {
 	*verify.Evidence
-	runner *runnerFindings
-	name   string
-	out    verify.Outcome
+	findings *runner.Findings
+	name     string
+	out      verify.Outcome
 }
 
 func (c *checking) looked(n int) { c.out.Looked += n }
 
 func (c *checking) measure(name string, value float64, unit, note string) {
-	c.runner.measure(name, value, unit, note)
+	c.findings.Measure(name, value, unit, note)
 }
 
 // withKills completes a sentence about a latency.
@@ -66,7 +67,7 @@ func (c *checking) latencyOf(counts func(loadgen.Sample) bool) ticketLatencies {
 		if s.Kind != "ticket" || !counts(s) {
 			continue
 		}
-		if s.Since(s.Sent) >= ac6 {
+		if s.Since(s.Sent) >= runner.TicketP95Limit {
 			l.lateFrom, l.lateTo = min(l.lateFrom, s.Intended), max(l.lateTo, s.Sent)
 		}
 		for _, one := range []struct {
@@ -111,4 +112,11 @@ func recipientOf(m *verify.Mail) string {
 		}
 	}
 	return ""
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
 }

@@ -10,7 +10,7 @@ func checkCancellationsOvertake(c *checking) {
 		overtaken += btoi(m.Overtaken() && m.Confirmed())
 	}
 	c.looked(overtaken)
-	c.runner.overtaken = overtaken
+	c.findings.Overtaken = overtaken
 	c.measure("cancellations that overtook their confirmation", float64(overtaken), "", "")
 	if overtaken == 0 {
 		c.find(verify.Invalid, "", "no cancellation overtook its confirmation")

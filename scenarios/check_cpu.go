@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -15,19 +16,19 @@ const maxCPU = 30
 // checkCPU holds the mail service to AC8's bound over the faults phase. When the
 // machine misses it without any traffic, the figure says nothing.
 func checkCPU(c *checking, figure string) {
-	used := cpuPercent(c.Final.Usage, mailService)
-	c.looked(measuredProcesses(c.Final.Usage, mailService))
+	used := runner.CPUPercent(c.Final.Usage, runner.MailService)
+	c.looked(measuredProcesses(c.Final.Usage, runner.MailService))
 	c.measure(figure, used, "%", fmt.Sprintf("of one core; acceptance criterion AC8 allows %d %%", maxCPU))
-	idle, ok := measurement(c.runner, idleCPU)
+	idle, ok := measurement(c.findings, runner.IdleCPU)
 	switch {
-	case !ok || !measuredAll(c.History, mailService):
-		c.find(verify.Invalid, "", "the CPU time of "+mailService+" was not measured over the faults phase")
+	case !ok || !measuredAll(c.History, runner.MailService):
+		c.find(verify.Invalid, "", "the CPU time of "+runner.MailService+" was not measured over the faults phase")
 	case idle >= maxCPU:
 		c.find(verify.Invalid, "", fmt.Sprintf(
-			"%s used %.1f %% of a core when idle, so this machine cannot decide", mailService, idle))
+			"%s used %.1f %% of a core when idle, so this machine cannot decide", runner.MailService, idle))
 	case used >= maxCPU:
 		from, to, _ := c.Phase("faults")
-		c.missed(from, to, fmt.Sprintf("%s used %.1f %% of a core with the server down, %.1f %% when idle", mailService, used, idle))
+		c.missed(from, to, fmt.Sprintf("%s used %.1f %% of a core with the server down, %.1f %% when idle", runner.MailService, used, idle))
 	}
 }
 
@@ -56,7 +57,7 @@ func measuredAll(h *evidence.History, prefix string) bool {
 }
 
 // measurement returns what the runner or an earlier check has measured.
-func measurement(found *runnerFindings, name string) (float64, bool) {
+func measurement(found *runner.Findings, name string) (float64, bool) {
 	for _, m := range found.Measured {
 		if m.Name == name {
 			return m.Value, true

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
 )
@@ -15,7 +16,7 @@ import (
 // ticketLatencies are the latencies of tickets over one stretch of a run.
 type ticketLatencies struct {
 	accepted, sent *loadgen.Latency
-	// lateFrom and lateTo span the tickets that took ac6 or longer, from the first
+	// lateFrom and lateTo span the tickets that took runner.TicketP95Limit or longer, from the first
 	// confirmation to the last SENT.
 	lateFrom, lateTo int64
 }
@@ -35,7 +36,7 @@ func floodCalls(h *evidence.History) (calls int, first int64) {
 // checkFloodAccepted measures the time from the first call on. checkBacklog finds a
 // campaign that is gone before the tickets are measured.
 func checkFloodAccepted(c *checking) {
-	asked, _ := floodOps(c.History)
+	asked, _ := runner.FloodOps(c.History)
 	c.looked(1)
 	if asked == nil {
 		c.find(verify.Invalid, "", "no campaign was acknowledged")
@@ -45,7 +46,7 @@ func checkFloodAccepted(c *checking) {
 	took := time.Duration(asked.Return - first)
 	c.measure("hand-over of the campaign", took.Seconds(), "s", fmt.Sprintf("%d emails, %d calls; %s is asked of a machine that does nothing else", len(asked.Campaign.Keys), calls, floodAccepted))
 	// A call that is repeated finds what the one before it had brought.
-	switch n, submitted := asked.Campaign.New+asked.Campaign.Known, max(len(asked.Campaign.Keys), floodMails); {
+	switch n, submitted := asked.Campaign.New+asked.Campaign.Known, max(len(asked.Campaign.Keys), runner.FloodMails); {
 	case n != submitted:
 		c.breach("", fmt.Sprintf("%d emails were submitted, and the system says that it accepted %d", submitted, n))
 	case took > floodTooLate:
@@ -56,7 +57,7 @@ func checkFloodAccepted(c *checking) {
 // checkTicketLatency is AC6: CONFIRMED to SENT. A ticket that is never sent is lost, so
 // a busy machine does not excuse it.
 func checkTicketLatency(c *checking) {
-	asked, _ := floodOps(c.History)
+	asked, _ := runner.FloodOps(c.History)
 	from, _, ok := c.Phase("baseline")
 	if asked == nil || !ok {
 		return
@@ -64,7 +65,7 @@ func checkTicketLatency(c *checking) {
 	_, first := floodCalls(c.History)
 	alone := c.ticketLatency(from, first)
 	inFlood := c.ticketLatency(asked.Return, math.MaxInt64)
-	c.assertP95(inFlood.sent, ac6, "behind the waiting campaign")
+	c.assertP95(inFlood.sent, runner.TicketP95Limit, "behind the waiting campaign")
 	for _, m := range []struct {
 		when  string
 		of    ticketLatencies
@@ -84,7 +85,7 @@ func checkTicketLatency(c *checking) {
 			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least))
 		case p95 == loadgen.Never:
 			c.slowed(c.Lifetime(""), "", text)
-		case p95 >= ac6:
+		case p95 >= runner.TicketP95Limit:
 			c.missed(m.of.lateFrom, m.of.lateTo, text)
 		}
 	}
@@ -96,7 +97,7 @@ const depthGap = 5 * time.Second
 // checkBacklog wants marketing emails to wait during the whole measurement, by the broker and by the
 // rows. Otherwise the tickets would be alone again.
 func checkBacklog(c *checking) {
-	asked, stopped := floodOps(c.History)
+	asked, stopped := runner.FloodOps(c.History)
 	if asked == nil || stopped == nil {
 		return
 	}
@@ -112,9 +113,9 @@ func checkBacklog(c *checking) {
 	}
 	gap = max(gap, to-last)
 	c.looked(readings)
-	rows := leastWaiting(c.Evidence, from, to)
+	rows := runner.LeastWaiting(c.Evidence, from, to)
 	needMessages, needRows := waitedBefore3, 1
-	if n, err := strconv.Atoi(c.Meta.Params[paramWaiting]); err == nil {
+	if n, err := strconv.Atoi(c.Meta.Params[runner.ParamWaiting]); err == nil {
 		needMessages, needRows = n, n
 	}
 	if readings > 0 {
@@ -133,7 +134,7 @@ func checkBacklog(c *checking) {
 
 // checkMarketingRate also measures what became of the campaign.
 func checkMarketingRate(c *checking) {
-	asked, stopped := floodOps(c.History)
+	asked, stopped := runner.FloodOps(c.History)
 	if asked == nil || stopped == nil {
 		return
 	}
@@ -151,7 +152,7 @@ func checkMarketingRate(c *checking) {
 			}
 		}
 	}
-	c.measure("marketing emails sent beside the tickets", float64(beside)/(float64(stopped.Call-asked.Return)/1e9), "/s", fmt.Sprintf("the rate limit is %d", marketingRate))
+	c.measure("marketing emails sent beside the tickets", float64(beside)/(float64(stopped.Call-asked.Return)/1e9), "/s", fmt.Sprintf("the rate limit is %d", runner.MarketingRate))
 	checkPace(c, asked.Return, stopped.Call, beside)
 	c.measure("marketing emails sent", float64(states["sent"]), "", "")
 	c.measure("marketing emails cancelled by the stop", float64(states["cancelled"]), "", "")
@@ -171,13 +172,13 @@ func checkPace(c *checking, from, to int64, sent int) {
 	pace := float64(sent) / seconds
 	// After a busy time, the bucket is full and each worker is about to send an email. The
 	// bucket holds one for each worker.
-	most := marketingRate*seconds + 2*marketingWorkers
+	most := runner.MarketingRate*seconds + 2*runner.MarketingWorkers
 	c.looked(sent)
 	switch {
 	case float64(sent) > most:
-		c.breach("", fmt.Sprintf("%.0f marketing emails a second were sent, the rate limit is %d", pace, marketingRate))
-	case pace < paceUnder*marketingRate:
-		c.missed(from, to, fmt.Sprintf("%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured alongside a lane that hardly sent", pace, marketingRate))
+		c.breach("", fmt.Sprintf("%.0f marketing emails a second were sent, the rate limit is %d", pace, runner.MarketingRate))
+	case pace < paceUnder*runner.MarketingRate:
+		c.missed(from, to, fmt.Sprintf("%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured alongside a lane that hardly sent", pace, runner.MarketingRate))
 	}
 }
 
@@ -201,7 +202,7 @@ const (
 	// hand-over that takes longer than floodTooLate is a finding.
 	floodAccepted = 10 * time.Second
 	floodTooLate  = 4 * time.Minute
-	// floodSamples is the minimum of tickets for a p95. handOverSamples is the minimum during the
+	// floodSamples is the minimum of tickets for a P95. handOverSamples is the minimum during the
 	// hand-over, which is short on a fast machine.
 	floodSamples    = 100
 	handOverSamples = 20

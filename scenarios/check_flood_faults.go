@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
 )
@@ -37,13 +38,13 @@ func (c *checking) outages() (all []evidence.Span) {
 func (c *checking) untouched() ticketLatencies {
 	outages := c.outages()
 	return c.latencyOf(func(s loadgen.Sample) bool {
-		until := s.Intended + int64(min(s.Since(s.Sent), ac6))
+		until := s.Intended + int64(min(s.Since(s.Sent), runner.TicketP95Limit))
 		return !slices.ContainsFunc(c.Mails[s.Key].Attempts, disturbed) &&
 			!slices.ContainsFunc(outages, func(o evidence.Span) bool { return o.From <= until && o.To >= s.Intended })
 	})
 }
 
-// disturbed reports whether the mail server did anything to the attempt but take [providerTime] for it.
+// disturbed reports whether the mail server did anything to the attempt but take [runner.providerTime] for it.
 func disturbed(a *evidence.Attempt) bool {
 	return slices.ContainsFunc(strings.Split(a.Fault, ","), func(did string) bool { return did != "" && did != "dot:delay" })
 }
@@ -93,20 +94,20 @@ func checkUntouchedStayFast(c *checking) {
 	c.looked(untouched.sent.N())
 	c.measureLatency("all tickets, to accepted", all.accepted)
 	c.measureLatency(untouchedLatency, untouched.sent)
-	c.assertP95(untouched.sent, ac6, "that no fault touched")
+	c.assertP95(untouched.sent, runner.TicketP95Limit, "that no fault touched")
 	p95 := untouched.sent.Quantile(0.95)
-	c.runner.headline = fmt.Sprintf("p95 of all %d tickets %s, of the %d that no fault touched %s",
+	c.findings.Headline = fmt.Sprintf("p95 of all %d tickets %s, of the %d that no fault touched %s",
 		all.accepted.N(), loadgen.Text(all.accepted.Quantile(0.95).Round(time.Millisecond)), untouched.sent.N(), loadgen.Text(p95.Round(time.Millisecond))) + c.withKills()
-	if untouched.sent.N() >= floodSamples && p95 >= ac6 { // nothing-lost has a ticket that never arrives
-		c.missed(untouched.lateFrom, max(untouched.lateTo, untouched.lateFrom+int64(ac6)),
+	if untouched.sent.N() >= floodSamples && p95 >= runner.TicketP95Limit { // nothing-lost has a ticket that never arrives
+		c.missed(untouched.lateFrom, max(untouched.lateTo, untouched.lateFrom+int64(runner.TicketP95Limit)),
 			fmt.Sprintf("the p95 of the %d tickets that no fault touched is %s", untouched.sent.N(), loadgen.Text(p95))+c.withKills())
 	}
 }
 
 // checkTicketsGoFirst is the only limit for a ticket that a fault touched. The campaign is stopped
-// when no ticket waits, or [ticketsLeft] after the last customer and the last fault.
+// when no ticket waits, or [runner.TicketsLeft] after the last customer and the last fault.
 func checkTicketsGoFirst(c *checking) {
-	_, stopped := floodOps(c.History)
+	_, stopped := runner.FloodOps(c.History)
 	if stopped == nil {
 		return
 	}
@@ -116,7 +117,7 @@ func checkTicketsGoFirst(c *checking) {
 			continue
 		}
 		c.looked(1)
-		if state := stateAt(m, stopped.Call); slices.Contains([]string{"PENDING", "SENDING", "FAILED"}, state) && stopped.Call-m.Transitions[0].At >= int64(ticketsLeft) {
+		if state := stateAt(m, stopped.Call); slices.Contains([]string{"PENDING", "SENDING", "FAILED"}, state) && stopped.Call-m.Transitions[0].At >= int64(runner.TicketsLeft) {
 			c.missedFor(key, m.Transitions[0].At, stopped.Call, fmt.Sprintf("it was still %s when the campaign was stopped, %s after its row was made",
 				state, time.Duration(stopped.Call-m.Transitions[0].At).Round(time.Second)))
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
@@ -15,7 +16,7 @@ import (
 
 // checkAllTicketsFast times each ticket of the load that was not cancelled, whatever fault the ticket met.
 func checkAllTicketsFast(c *checking) {
-	limit, err := time.ParseDuration(c.Meta.Params[paramP95Limit])
+	limit, err := time.ParseDuration(c.Meta.Params[runner.ParamP95Limit])
 	if err != nil {
 		c.find(verify.HarnessError, "", "the limit of the p95: "+err.Error())
 		return
@@ -26,7 +27,7 @@ func checkAllTicketsFast(c *checking) {
 	lateFrom := int64(math.MaxInt64)
 	for _, s := range samplesOf(c.Evidence) {
 		m := c.Mails[s.Key]
-		if s.Kind != "ticket" || m.MayBeCancelled() || bookedForReader(c.History, s.Intended) {
+		if s.Kind != "ticket" || m.MayBeCancelled() || runner.BookedForReader(c.History, s.Intended) {
 			continue
 		}
 		stored := firstStored(m)
@@ -70,19 +71,19 @@ func firstStored(m *verify.Mail) int64 {
 	return copies[0].DotAt
 }
 
-// assertP95 gives the reports a p95 that has a limit. only is [summary.TicketP95.Only].
+// assertP95 gives the reports a P95 that has a limit. only is [summary.TicketP95.Only].
 func (c *checking) assertP95(l *loadgen.Latency, limit time.Duration, only string) {
-	ofAllTickets := c.runner.p95 != nil && c.runner.p95.Only == ""
+	ofAllTickets := c.findings.P95 != nil && c.findings.P95.Only == ""
 	if l.N() == 0 || ofAllTickets {
 		return
 	}
-	c.runner.p95 = &summary.TicketP95{Tickets: l.N(), Only: only, P95: -1, Limit: loadgen.Milliseconds(limit)}
+	c.findings.P95 = &summary.TicketP95{Tickets: l.N(), Only: only, P95: -1, Limit: loadgen.Milliseconds(limit)}
 	if p95 := l.Quantile(0.95); p95 != loadgen.Never {
-		c.runner.p95.P95 = loadgen.Milliseconds(p95)
+		c.findings.P95.P95 = loadgen.Milliseconds(p95)
 	}
-	c.runner.p95.Slowest = -1
+	c.findings.P95.Slowest = -1
 	if slowest := l.Quantile(1); slowest != loadgen.Never {
-		c.runner.p95.Slowest = loadgen.Milliseconds(slowest)
+		c.findings.P95.Slowest = loadgen.Milliseconds(slowest)
 	}
 }
 
@@ -100,7 +101,7 @@ func checkOthersStayFast(c *checking) {
 		switch p95 := l.accepted.Quantile(0.95); {
 		case l.accepted.N() < floodSamples:
 			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets were confirmed during %s that it does not delay: too few for a p95", l.accepted.N(), f.Name))
-		case p95 >= ac6:
+		case p95 >= runner.TicketP95Limit:
 			c.missed(l.lateFrom, l.lateTo, fmt.Sprintf("the p95 of the %d tickets that %s does not delay is %s", l.accepted.N(), f.Name, loadgen.Text(p95))+c.withKills())
 		}
 	}

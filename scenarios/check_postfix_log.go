@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
@@ -21,7 +22,7 @@ func checkExactlyOnce(c *checking) {
 		case 1:
 			figures.ExactlyOnce++
 		case 0:
-			c.behindOrSlowed(unfinished(m.State()) || m.State() == "unknown", key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
+			c.behindOrSlowed(runner.IsUnfinished(m.State()) || m.State() == "unknown", key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
 		default:
 			c.slowed(c.Resent(key), key, fmt.Sprintf("it arrived %d times", copies))
 		}
@@ -42,13 +43,13 @@ func checkNothingStaysUnknown(c *checking) {
 		figures.SentAgain += btoi(slices.ContainsFunc(m.Transitions, isProvenAbsent))
 		if m.State() == "unknown" {
 			figures.Unknown++
-			c.behind(key, fmt.Sprintf("it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), readerOutputFile))
+			c.behind(key, fmt.Sprintf("it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), runner.ReaderOutputFile))
 		}
 	}
 	c.measure("UNKNOWN emails found in the log", float64(figures.Found), "", "")
 	c.measure("UNKNOWN emails sent again", float64(unknownSentAgain), "", "")
-	if from, to, ok := c.Phase(phaseReconcile); ok {
-		c.measure("wait for SENDING and UNKNOWN emails", seconds(to-from), "s", "after the load and the faults")
+	if from, to, ok := c.Phase(runner.PhaseReconcile); ok {
+		c.measure("wait for SENDING and UNKNOWN emails", runner.Seconds(to-from), "s", "after the load and the faults")
 	}
 }
 
@@ -62,8 +63,8 @@ func leftUnknownFor(m *verify.Mail, status string) bool {
 }
 
 func (c *checking) postfixLogFigures() *summary.PostfixLog {
-	if c.runner.postfixLog == nil {
-		c.runner.postfixLog = &summary.PostfixLog{}
+	if c.findings.PostfixLog == nil {
+		c.findings.PostfixLog = &summary.PostfixLog{}
 	}
-	return c.runner.postfixLog
+	return c.findings.PostfixLog
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
@@ -17,7 +18,7 @@ import (
 func withLogReader() *floodBuilder {
 	var b floodBuilder
 	b.add(evidence.Record{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{
-		Scenario: wholeFloodName, Policy: "at-most-once", Server: "plain", Wall: time.Unix(floodWall, 1), Params: map[string]string{paramP95Limit: "5s"},
+		Scenario: wholeFloodName, Policy: "at-most-once", Server: "plain", Wall: time.Unix(floodWall, 1), Params: map[string]string{runner.ParamP95Limit: "5s"},
 	}})
 	return &b
 }
@@ -35,10 +36,10 @@ func TestWithTheLogReaderEachEmailArrivesOnceAndNoneStaysUnknown(t *testing.T) {
 		"found":              {"SENT", "sent", 1, false, summary.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 2}, nil},
 		"sent again":         {"PENDING", "sent", 1, false, summary.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 2}, nil},
 		"cancelled":          {"CANCELLED", "cancelled", 0, true, summary.PostfixLog{Required: 1, ExactlyOnce: 1}, nil},
-		"wrongly found":      {"SENT", "sent", 0, false, summary.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce}},
-		"wrongly sent again": {"PENDING", "sent", 2, false, summary.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce}},
-		"left undelivered":   {"UNKNOWN", "unknown", 0, false, summary.PostfixLog{Unknown: 1, Required: 2, ExactlyOnce: 1}, []string{exactlyOnce, nothingStaysUnknown}},
-		"cancelled and left": {"UNKNOWN", "unknown", 0, true, summary.PostfixLog{Unknown: 1, Required: 1, ExactlyOnce: 1}, []string{nothingStaysUnknown}},
+		"wrongly found":      {"SENT", "sent", 0, false, summary.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce}},
+		"wrongly sent again": {"PENDING", "sent", 2, false, summary.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce}},
+		"left undelivered":   {"UNKNOWN", "unknown", 0, false, summary.PostfixLog{Unknown: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce, runner.NothingStaysUnknown}},
+		"cancelled and left": {"UNKNOWN", "unknown", 0, true, summary.PostfixLog{Unknown: 1, Required: 1, ExactlyOnce: 1}, []string{runner.NothingStaysUnknown}},
 	} {
 		b := withLogReader()
 		b.ticket("0", time.Second, time.Second)
@@ -52,14 +53,14 @@ func TestWithTheLogReaderEachEmailArrivesOnceAndNoneStaysUnknown(t *testing.T) {
 			b.op(2*time.Second, time.Millisecond, &evidence.Op{Name: "cancel", Key: key})
 		}
 		b.add(evidence.Record{T: int64(time.Minute), Kind: evidence.KindFinal, Final: &evidence.Final{Rows: []evidence.MailState{{Key: key, State: c.final}}}})
-		var runner runnerFindings
+		var findings runner.Findings
 		var failed []string
-		for _, f := range runChecks(evidence.FromRecords(b.records), &runner, exactlyOnce, nothingStaysUnknown) {
+		for _, f := range runChecks(evidence.FromRecords(b.records), &findings, runner.ExactlyOnce, runner.NothingStaysUnknown) {
 			require.Equal(t, verify.Fail, f.Verdict, name)
 			failed = append(failed, f.Invariant)
 		}
 		require.Equal(t, c.failed, failed, name)
-		require.Equal(t, c.want, *runner.postfixLog, name)
+		require.Equal(t, c.want, *findings.PostfixLog, name)
 	}
 }
 
@@ -69,34 +70,34 @@ func TestTicketsForTheLogReaderDoNotImproveTheP95(t *testing.T) {
 	b.ticket("before", time.Second, time.Millisecond)
 	b.phase(2*time.Second, "faults")
 	b.ticket("late", 3*time.Second, loadgen.Never)
-	b.phase(4*time.Second, phaseReconcile)
+	b.phase(4*time.Second, runner.PhaseReconcile)
 	b.attempt("ticket:late", time.Minute, time.Millisecond)
 	for i := range 100 {
 		b.ticket(fmt.Sprint(i), 5*time.Second, time.Millisecond)
 	}
-	var runner runnerFindings
-	require.Len(t, runChecks(evidence.FromRecords(b.records), &runner, allTicketsFast), 1)
-	require.Equal(t, 1, runner.p95.Tickets)
+	var findings runner.Findings
+	require.Len(t, runChecks(evidence.FromRecords(b.records), &findings, runner.AllTicketsFast), 1)
+	require.Equal(t, 1, findings.P95.Tickets)
 }
 
 func TestAScheduleGetsTheChecksOfTheLogReaderThatItCanMeet(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, reconcilePostfixLog().Checks, reconcilePostfixLog().of(atMostOnce(), 1).Checks)
+	require.Equal(t, reconcilePostfixLog().Checks, reconcilePostfixLog().For(runner.AtMostOnce(), 1).Checks)
 	for name, c := range map[string]struct {
-		change  func(s *Schedule)
+		change  func(s *runner.Schedule)
 		checks  []string
 		problem string
 	}{
-		"monolithd":      {change: func(s *Schedule) { s.Monolith = true }, checks: []string{nothingStaysUnknown, exactlyOnce}},
-		"no reader":      {change: func(s *Schedule) { s.Reconcile = "" }},
-		"at-least-once":  {change: func(s *Schedule) { s.Variant = "at-least-once" }, checks: []string{nothingStaysUnknown}},
-		"other faults":   {change: func(s *Schedule) { s.Faults[0].Name = "mail-server-down" }, checks: []string{nothingStaysUnknown}},
-		"a mail API":     {change: func(s *Schedule) { s.Variant = "at-most-once-http" }, problem: "needs an SMTP server"},
-		"idempotent":     {change: func(s *Schedule) { s.Variant = "idempotent" }, problem: "keeps every copy"},
-		"a backup":       {change: func(s *Schedule) { s.Backup = true }, problem: "excludes backup"},
-		"a typing error": {change: func(s *Schedule) { s.Reconcile = "postfix" }, problem: ByPostfixLog},
+		"monolithd":      {change: func(s *runner.Schedule) { s.Monolith = true }, checks: []string{runner.NothingStaysUnknown, runner.ExactlyOnce}},
+		"no reader":      {change: func(s *runner.Schedule) { s.Reconcile = "" }},
+		"at-least-once":  {change: func(s *runner.Schedule) { s.Variant = "at-least-once" }, checks: []string{runner.NothingStaysUnknown}},
+		"other faults":   {change: func(s *runner.Schedule) { s.Faults[0].Name = "mail-server-down" }, checks: []string{runner.NothingStaysUnknown}},
+		"a mail API":     {change: func(s *runner.Schedule) { s.Variant = "at-most-once-http" }, problem: "needs an SMTP server"},
+		"idempotent":     {change: func(s *runner.Schedule) { s.Variant = "idempotent" }, problem: "keeps every copy"},
+		"a backup":       {change: func(s *runner.Schedule) { s.Backup = true }, problem: "excludes backup"},
+		"a typing error": {change: func(s *runner.Schedule) { s.Reconcile = "postfix" }, problem: runner.ByPostfixLog},
 	} {
-		schedule := drawReconcilePostfixLog(atMostOnce(), 1)
+		schedule := drawReconcilePostfixLog(runner.AtMostOnce(), 1)
 		c.change(schedule)
 		s, err := schedule.Scenario(name)
 		if c.problem != "" {
@@ -104,14 +105,14 @@ func TestAScheduleGetsTheChecksOfTheLogReaderThatItCanMeet(t *testing.T) {
 			continue
 		}
 		require.NoError(t, err, name)
-		require.Equal(t, slices.Concat(everyEmail(), []string{"cancel-is-honoured", "cancel-is-prompt"}, c.checks), s.Checks, name)
-		require.Equal(t, c.checks != nil, s.System.postfixLog, name)
+		require.Equal(t, slices.Concat(runner.EveryEmail(), []string{"cancel-is-honoured", "cancel-is-prompt"}, c.checks), s.Checks, name)
+		require.Equal(t, c.checks != nil, s.System.PostfixLog, name)
 	}
 }
 
 func TestTheCombinedTestFailsWithTheChecksOfTheLogReader(t *testing.T) {
 	t.Parallel()
-	for _, check := range []string{exactlyOnce, nothingStaysUnknown} {
+	for _, check := range []string{runner.ExactlyOnce, runner.NothingStaysUnknown} {
 		sum := passedGate(t)
 		require.NotContains(t, DecideGate(sum, Criteria(), again).Criteria[8].Figure, "log reader", "as in a saved gate")
 		flood := &sum.Scenarios[slices.IndexFunc(sum.Scenarios, func(s summary.Scenario) bool { return s.Name == wholeFloodName })]

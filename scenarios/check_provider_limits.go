@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
 )
@@ -28,7 +29,7 @@ const (
 func providerLimitChecks() []check {
 	return []check{
 		{limitCostsNothing, "The provider's limit is met. No refusal costs an email one of its attempts, and no email is DEAD.", checkLimitCostsNothing},
-		{ticketsUnderLimit, fmt.Sprintf("Under the provider's limit, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation until the mail server has accepted the email.", ac6), checkTicketsUnderLimit},
+		{ticketsUnderLimit, fmt.Sprintf("Under the provider's limit, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation until the mail server has accepted the email.", runner.TicketP95Limit), checkTicketsUnderLimit},
 		{urgentUnderLimit, fmt.Sprintf("While a burst fills the mail server's connections, each urgent email arrives within %s, and no alert reports an outage.", urgentWithin), checkUrgentUnderLimit},
 		{marketingGetsTheRest, "The mail server accepts marketing emails for at least half of what its limit allows alongside the tickets.", checkMarketingGetsTheRest},
 		{quotaReturns, fmt.Sprintf("A quota that is used up raises one alert. Within %s after it has returned, the mail server gets tickets and marketing again.", resumesWithin), checkQuotaReturns},
@@ -100,7 +101,7 @@ func checkTicketsUnderLimit(c *checking) {
 	l := c.latencyOf(func(s loadgen.Sample) bool { return s.Intended >= limit.Start && s.Intended < limit.End })
 	c.looked(l.accepted.N())
 	c.measureLatency("tickets under the limit", l.accepted)
-	c.assertP95(l.accepted, ac6, "under the provider's limit")
+	c.assertP95(l.accepted, runner.TicketP95Limit, "under the provider's limit")
 	p95 := l.accepted.Quantile(0.95)
 	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + c.withKills()
 	switch {
@@ -108,7 +109,7 @@ func checkTicketsUnderLimit(c *checking) {
 		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets under the limit: too few for a p95, the minimum is %d", l.accepted.N(), floodSamples))
 	case p95 == loadgen.Never:
 		c.slowed(c.Lifetime(""), "", text)
-	case p95 >= ac6:
+	case p95 >= runner.TicketP95Limit:
 		c.missed(l.lateFrom, l.lateTo, text)
 	}
 }
@@ -117,7 +118,7 @@ func checkTicketsUnderLimit(c *checking) {
 // last customer has come: a lane that waits for the tickets to end has not shared the limit.
 func checkMarketingGetsTheRest(c *checking) {
 	limit := c.metLimit()
-	asked, stopped := floodOps(c.History)
+	asked, stopped := runner.FloodOps(c.History)
 	if limit == nil || asked == nil || stopped == nil {
 		return
 	}
@@ -128,17 +129,17 @@ func checkMarketingGetsTheRest(c *checking) {
 		}
 	}
 	tickets, marketing := c.storedIn(from, to)
-	allowed := allowedRates[limit.Name] * seconds(to-from)
+	allowed := allowedRates[limit.Name] * runner.Seconds(to-from)
 	left := allowed - float64(len(tickets))
 	if left < allowed/3 || time.Duration(to-from) < underLimit/2 {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets in %.0f s left too little of the limit to measure marketing", len(tickets), seconds(to-from)))
+		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets in %.0f s left too little of the limit to measure marketing", len(tickets), runner.Seconds(to-from)))
 		return
 	}
 	c.looked(int(left))
 	c.measure("share of the allowed rate that is used", 100*float64(len(tickets)+len(marketing))/allowed, "%", fmt.Sprintf("of %.0f emails a second", allowedRates[limit.Name]))
 	c.measure("marketing's share of what tickets leave", 100*float64(len(marketing))/left, "%", fmt.Sprintf("%d of %.0f emails", len(marketing), left))
 	if float64(len(marketing)) < left/2 {
-		c.missed(from, to, fmt.Sprintf("the tickets left room for %.0f emails in %.0f s, and %d marketing emails were sent", left, seconds(to-from), len(marketing)))
+		c.missed(from, to, fmt.Sprintf("the tickets left room for %.0f emails in %.0f s, and %d marketing emails were sent", left, runner.Seconds(to-from), len(marketing)))
 	}
 }
 
@@ -158,7 +159,7 @@ func checkQuotaReturns(c *checking) {
 	}{{"ticket", tickets}, {"marketing email", marketing}} {
 		if len(lane.stored) == 0 {
 			text := fmt.Sprintf("no %s arrived after the quota had returned", lane.name)
-			if c.isStepMissing(faultFlood) {
+			if c.isStepMissing(runner.FaultFlood) {
 				c.find(verify.Invalid, "", text)
 			} else {
 				c.slowed(evidence.Span{From: limit.End, To: c.End}, "", text)
@@ -166,7 +167,7 @@ func checkQuotaReturns(c *checking) {
 			continue
 		}
 		first := slices.Min(lane.stored)
-		c.measure("first "+lane.name+" after the quota returned", seconds(first-limit.End), "s", "")
+		c.measure("first "+lane.name+" after the quota returned", runner.Seconds(first-limit.End), "s", "")
 		if took := time.Duration(first - limit.End); took > resumesWithin {
 			c.missed(limit.End, first, fmt.Sprintf("the first %s arrived %s after the quota had returned", lane.name, loadgen.Text(took)))
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"mailproof/harness/runner"
 )
 
 // checkRateIsLimited allows one full bucket more whenever a process starts.
@@ -16,17 +18,17 @@ func checkRateIsLimited(c *checking) {
 		}
 	}
 	for process, times := range began {
-		most := 3.0 * slowWorkers // in the bucket, about to be sent, and sent slowly
+		most := 3.0 * runner.SlowWorkers // in the bucket, about to be sent, and sent slowly
 		for _, p := range c.Processes {
-			most += slowWorkers * float64(btoi(p.Name == process && p.Event == "started"))
+			most += runner.SlowWorkers * float64(btoi(p.Name == process && p.Event == "started"))
 		}
 		slices.Sort(times)
 		ahead := 1.0
 		for i := 1; i < len(times) && ahead <= most; i++ {
-			ahead = 1 + max(0, ahead-slowMarketing*seconds(times[i]-times[i-1]))
+			ahead = 1 + max(0, ahead-runner.SlowMarketing*runner.Seconds(times[i]-times[i-1]))
 		}
 		if ahead > most {
-			c.breach("", fmt.Sprintf("%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, slowMarketing))
+			c.breach("", fmt.Sprintf("%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, runner.SlowMarketing))
 		}
 	}
 }

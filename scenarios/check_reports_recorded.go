@@ -5,12 +5,13 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 // checkReportsRecorded looks for each accepted report in the database's log. A system is at rest only when it has
 // accepted all reports about emails. The SMS provider repeats none, so its fault names the accepted ones.
 func checkReportsRecorded(c *checking) {
-	namesReports := map[string]bool{faultReports: true, "sms-undelivered": true}
+	namesReports := map[string]bool{runner.FaultReports: true, "sms-undelivered": true}
 	for _, key := range c.Keys {
 		m := c.Mails[key]
 		named := func(f evidence.Fault) bool { return namesReports[f.Name] && slices.Contains(f.Keys, key) }

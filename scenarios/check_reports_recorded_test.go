@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -15,7 +16,7 @@ func TestAnAcceptedReportMustBeRecorded(t *testing.T) {
 		h := &evidence.History{
 			Final: &evidence.Final{Busy: busy},
 			Faults: []evidence.Fault{
-				{Name: faultReports, Keys: []string{"delivered", "lost-delivery"}},
+				{Name: runner.FaultReports, Keys: []string{"delivered", "lost-delivery"}},
 				{Name: "sms-undelivered", Keys: []string{"lost-sms"}},
 				{Name: "reply-lost", Keys: []string{"unreported"}},
 			},
@@ -33,7 +34,7 @@ func TestAnAcceptedReportMustBeRecorded(t *testing.T) {
 			h.Changes = append(h.Changes, evidence.Change{Table: "public.notifications", New: map[string]string{"id": key, "dedupe_key": key}})
 		}
 		var keys []string
-		for _, f := range runChecks(h, nil, reportsAreRecorded) {
+		for _, f := range runChecks(h, nil, runner.ReportsAreRecorded) {
 			require.Equal(t, want, f.Verdict)
 			keys = append(keys, f.Key)
 		}

@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
 )
@@ -12,7 +13,7 @@ func samplesOf(e *verify.Evidence) []loadgen.Sample {
 	var samples []loadgen.Sample
 	for _, key := range e.Keys {
 		m := e.Mails[key]
-		asked := firstAcknowledged(m)
+		asked := runner.FirstAcknowledged(m)
 		if asked == nil || m.MayBeCancelled() && !m.Delivered() {
 			continue
 		}
@@ -28,7 +29,6 @@ func samplesOf(e *verify.Evidence) []loadgen.Sample {
 	}
 	return samples
 }
-
 
 func acceptedAt(m *verify.Mail) int64 {
 	for _, a := range m.Attempts { // by first byte; the first that was stored was answered first

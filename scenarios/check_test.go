@@ -8,16 +8,17 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
 // runChecks returns what the named checks find in a history.
-func runChecks(h *evidence.History, runner *runnerFindings, names ...string) (found []verify.Finding) {
-	if runner == nil {
-		runner = &runnerFindings{}
+func runChecks(h *evidence.History, findings *runner.Findings, names ...string) (found []verify.Finding) {
+	if findings == nil {
+		findings = &runner.Findings{}
 	}
 	e := verify.NewEvidence(h, verify.DefaultColumns())
-	for _, c := range Checks(runner) {
+	for _, c := range Checks(findings) {
 		if slices.Contains(names, c.Name()) {
 			found = append(found, c.Check(e).Findings...)
 		}
@@ -27,10 +28,10 @@ func runChecks(h *evidence.History, runner *runnerFindings, names ...string) (fo
 
 func TestEveryScenarioNamesItsChecks(t *testing.T) {
 	t.Parallel()
-	used := map[string]bool{rateIsLimited: true} // by schedules with marketing
+	used := map[string]bool{runner.RateIsLimited: true} // by schedules with marketing
 	for _, s := range All(Draw{}) {
 		for _, v := range s.Variants {
-			checks := s.of(v, 1).Checks
+			checks := s.For(v, 1).Checks
 			require.Subset(t, checkNames(), checks, s.Name)
 			for _, name := range checks {
 				used[name] = true
@@ -52,4 +53,20 @@ func checkNames() []string {
 		names = append(names, c.name)
 	}
 	return names
+}
+
+func TestABusySystemMayStillDoWhatIsMissing(t *testing.T) {
+	for busy, want := range map[bool]verify.Verdict{false: verify.Fail, true: verify.Undecided} {
+		h := &evidence.History{
+			Meta:   &evidence.Meta{MaxAttempts: 1},
+			Ops:    []evidence.Op{{Name: "confirm", Key: "k", Outcome: evidence.OpOK}},
+			Faults: []evidence.Fault{{Name: "rewind", Count: 200}, {Name: "old-events", Count: 1}},
+			Final:  &evidence.Final{Busy: busy, Rows: []evidence.MailState{{Key: "k", State: "pending"}}},
+		}
+		for _, name := range []string{"exact-attempts", "absorbed", eventsAreAlerted, "parked-and-alerted", "unknown-is-resolved"} {
+			require.Equal(t, want, runChecks(h, nil, name)[0].Verdict, name)
+		}
+		h.Attempts = []evidence.Attempt{{Key: "k"}, {Key: "k"}}
+		require.Equal(t, verify.Fail, runChecks(h, nil, "exact-attempts")[0].Verdict, "one too many")
+	}
 }

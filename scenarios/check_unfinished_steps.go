@@ -39,7 +39,7 @@ func (c *checking) missedAfter(f evidence.Fault, from, to int64, text string) {
 }
 
 // outlastedFaults reports an email that was stored after the harness had stopped waiting for its last attempt, and
-// had removed the rules that would have rejected it: see [Scenario.FaultsUntilSettled].
+// had removed the rules that would have rejected it: see [runner.Scenario.FaultsUntilSettled].
 func (c *checking) outlastedFaults(m *verify.Mail) bool {
 	removed, _, ok := c.Phase("heal")
 	if !ok || m == nil {

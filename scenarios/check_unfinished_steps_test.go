@@ -1,76 +1,16 @@
 package scenarios
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
-
-// withSteps is a sequence of steps that take so long. Its Bookings alone would last for 10 s.
-func withSteps(launcher *fakeLauncher, lengths ...time.Duration) Scenario {
-	s := small()
-	s.Load = Load{Bookings: 20, PerSecond: 2, UntilFaultsEnd: true}
-	s.FaultTimeout = 30 * time.Second
-	s.Checks = append(s.Checks, "faults-under-load")
-	s.Faults = func(*Env) []faults.Fault {
-		var steps []faults.Outage
-		for i, length := range lengths {
-			steps = append(steps, faults.Outage{Title: fmt.Sprint("step-", i), Inject: func(ctx context.Context) (faults.Witness, error) {
-				return faults.Witness{Text: "seen", Count: 1}, waitFor(ctx, length)
-			}})
-		}
-		return faults.Sequence(launcher.clock, nil, steps...)
-	}
-	return s
-}
-
-func TestEachStepOfASequenceHasItsOwnTimeoutAndCustomers(t *testing.T) {
-	launcher := &fakeLauncher{settle: 100 * time.Millisecond}
-	sum, _ := inBubble(t, launcher, withSteps(launcher, 25*time.Second, 25*time.Second, 25*time.Second), nil)
-	require.Equal(t, verify.Pass, sum.Verdict, "%v", only(t, sum).Findings)
-	require.InDelta(t, 150, only(t, sum).Counts.Confirmed, 40, "the load ends with the last step")
-}
-
-func TestEachStepOfOneFaultHasItsOwnTimeout(t *testing.T) {
-	s := small()
-	s.FaultTimeout = 30 * time.Second
-	s.Faults = func(*Env) []faults.Fault {
-		put := func(context.Context, int) (string, error) { return "events", nil }
-		return []faults.Fault{faults.NewInputs("inputs", 25*time.Second, 3, put)}
-	}
-	sum, _ := inBubble(t, &fakeLauncher{settle: 100 * time.Millisecond}, s, nil)
-	require.Equal(t, verify.Pass, sum.Verdict, "%v", only(t, sum).Findings)
-}
-
-func TestAStepThatTimesOutIsInvalidUnlessTheSystemFailsToo(t *testing.T) {
-	for name, c := range map[string]struct {
-		launcher *fakeLauncher
-		want     verify.Verdict
-	}{
-		"a correct system": {&fakeLauncher{settle: time.Second}, verify.Invalid},
-		"a loss":           {&fakeLauncher{}, verify.Fail},
-		"a duplicate":      {&fakeLauncher{settle: time.Second, adjust: func(f *fakeTarget) { f.twice = true }}, verify.Fail},
-	} {
-		t.Run(name, func(t *testing.T) {
-			sum, dir := inBubble(t, c.launcher, withSteps(c.launcher, time.Second, time.Hour, time.Second), nil)
-			require.Equal(t, c.want, sum.Verdict, "%v", only(t, sum).Findings)
-			h := loadVariant(t, dir)
-			for _, f := range h.Faults {
-				require.Equal(t, f.Name != "step-0", f.Unfinished, f.Name)
-			}
-			from, to, _ := h.Phase("faults")
-			require.InDelta(t, 31, seconds(to-from), 1, "nobody waits for the steps behind it")
-		})
-	}
-}
 
 func TestScenarioChecksBlameTheSystemOnlyAfterTheirStepHasFinished(t *testing.T) {
 	t.Parallel()
@@ -89,7 +29,7 @@ func TestScenarioChecksBlameTheSystemOnlyAfterTheirStepHasFinished(t *testing.T)
 	// One email is accepted at its first attempt, and should have been rejected.
 	accepted := func(finished bool) *evidence.History {
 		h := down(0, 0, 1)
-		h.Ops[0].Recipient = phoneNumber(failsAlwaysNumber, 1)
+		h.Ops[0].Recipient = runner.PhoneNumber(failsAlwaysNumber, 1)
 		h.Attempts[0].Stored = true
 		h.Attempts[0].To = 2 * sec
 		h.Phases = []evidence.Phase{{Name: "heal", At: sec}}
@@ -107,7 +47,7 @@ func TestScenarioChecksBlameTheSystemOnlyAfterTheirStepHasFinished(t *testing.T)
 			return &evidence.History{Faults: []evidence.Fault{step("malformed-events", finished)}, Final: &evidence.Final{}}
 		},
 		quotaReturns: func(finished bool) *evidence.History {
-			steps := []evidence.Fault{step(faults.ProviderQuota, true), step(faultFlood, finished)}
+			steps := []evidence.Fault{step(faults.ProviderQuota, true), step(runner.FaultFlood, finished)}
 			return &evidence.History{Faults: steps, Final: &evidence.Final{Alerts: make([]evidence.Alert, 1)}}
 		},
 		"recovers-without-restart": func(finished bool) *evidence.History {

@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 const (
@@ -19,33 +20,33 @@ const (
 )
 
 // connectionBurst lets the ticket lanes grow into the mail server's connection limit, while a login code
-// is requested each second. overLimit is a value of the fake's option of that name.
-func connectionBurst(overLimit, what string) Scenario {
-	s := Scenario{
+// is requested each second. OverLimit is a value of the fake's option of that name.
+func connectionBurst(overLimit, what string) runner.Scenario {
+	s := runner.Scenario{
 		Name:     limitsName + "-" + overLimit,
 		Title:    fmt.Sprintf("a burst of tickets and some login codes meet a mail server that serves %d connections, and %s", burstConnections, what),
 		Proves:   []string{"AC6", "OB-10"},
-		Variants: []Variant{atLeastOnce()},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: burstTickets, Faults: 1},
-		Checks:   append(everyEmail(), limitCostsNothing, urgentUnderLimit),
-		System:   notifydDefaults(),
-		Load:     Load{Baseline: 5, Bookings: burstTickets, PerSecond: burstPerSecond},
-		Adjust: func(p *Plan, _ *rand.Rand) {
+		Checks:   append(runner.EveryEmail(), limitCostsNothing, urgentUnderLimit),
+		System:   runner.NotifydDefaults(),
+		Load:     runner.Load{Baseline: 5, Bookings: burstTickets, PerSecond: burstPerSecond},
+		Adjust: func(p *runner.Plan, _ *rand.Rand) {
 			for i := 1; i <= burstCodes; i++ {
 				key := fmt.Sprintf("code-%d", i)
-				p.Notifications = append(p.Notifications, Notification{Key: key, To: key + "@customers.test", At: Duration(time.Duration(i) * time.Second), Urgent: true})
+				p.Notifications = append(p.Notifications, runner.Notification{Key: key, To: key + "@customers.test", At: runner.Duration(time.Duration(i) * time.Second), Urgent: true})
 			}
 		},
 		FaultNames:         []string{faults.ProviderConnections},
 		FaultsUntilSettled: true,
-		Faults: func(env *Env) []faults.Fault {
+		Faults: func(env *runner.Env) []faults.Fault {
 			return []faults.Fault{permanentLimit{faults.ProviderLimit(faults.ProviderConnections, env.Mail)}}
 		},
 		Quiesce: 4 * time.Minute,
 		Expect:  45 * time.Second,
 	}
 	s.System.MailServices, s.System.OwnTemplates = 2, true
-	s.System.Connections, s.System.overLimit, s.System.ServiceTime = burstConnections, overLimit, burstServiceTime
+	s.System.Connections, s.System.OverLimit, s.System.ServiceTime = burstConnections, overLimit, burstServiceTime
 	return s
 }
 

@@ -17,6 +17,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 	"mailproof/internal/sleep"
 )
@@ -30,7 +31,7 @@ const (
 // crashes returns the crash table, one scenario per section of the pipeline. At each crash
 // point a few customers book. The process that reaches it is killed, or paused until another
 // process has taken over.
-func crashes(d Draw) []Scenario {
+func crashes(d Draw) []runner.Scenario {
 	groups := []struct {
 		name, title string
 		proves      []string
@@ -45,11 +46,11 @@ func crashes(d Draw) []Scenario {
 		{"reconciler", "UNKNOWN emails and the server's log", []string{"OB-07"}},
 		{"events", "from the email back to the booking", []string{"A2-14", "C-12"}},
 	}
-	all := make([]Scenario, 0, len(groups))
+	all := make([]runner.Scenario, 0, len(groups))
 	for _, g := range groups {
 		s := crash("crash-"+g.name, g.title, g.proves)
 		s.OnDemand, s.System.OwnTemplates = true, g.name == groupRequest
-		s.Cost = baseCost // a few customers for each cell, and then it waits for a lease
+		s.Cost = runner.BaseCost // a few customers for each cell, and then it waits for a lease
 		if g.name == "reconciler" {
 			s.System.ReconcileEvery = 300 * time.Millisecond
 			// An abandoned session ends within seconds and is logged immediately. After that, a missing
@@ -65,19 +66,19 @@ func crashes(d Draw) []Scenario {
 
 const crashTitle = "killed, or paused past its lease, at every crash point: "
 
-func crash(name, title string, proves []string) Scenario {
-	return Scenario{
+func crash(name, title string, proves []string) runner.Scenario {
+	return runner.Scenario{
 		Name:     name,
 		Title:    crashTitle + title,
 		Proves:   proves,
-		Variants: []Variant{atLeastOnce(), atMostOnce(), idempotent()},
+		Variants: []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce(), runner.Idempotent()},
 		// The minimum of faults is set per variant, from FaultsOf.
 		Minimums: evidence.Minimums{Confirmed: 10},
 		// The crash table states what must become of each email.
-		Undelivered:  func(Variant, Plan) int { return math.MaxInt32 },
-		Checks:       append(withEarlySweeper(), "cancel-is-honoured"),
+		Undelivered:  func(runner.Variant, runner.Plan) int { return math.MaxInt32 },
+		Checks:       append(runner.EveryEmailWithEarlySweeper(), "cancel-is-honoured"),
 		System:       crashSystem(),
-		Load:         Load{Baseline: 10, PerSecond: 20},
+		Load:         runner.Load{Baseline: 10, PerSecond: 20},
 		Quiesce:      90 * time.Second,
 		FaultTimeout: 20 * time.Minute,
 		Expect:       80 * time.Second,
@@ -85,9 +86,9 @@ func crash(name, title string, proves []string) Scenario {
 }
 
 // crashSample is a line of the table for each kind of process, for every run.
-func crashSample() Scenario {
+func crashSample() runner.Scenario {
 	s := crash("crash-sample", "one of each kind of process", []string{"AC3", "M6-16", "A2-08", "A2-10"})
-	s.Variants = []Variant{atLeastOnce()}
+	s.Variants = []runner.Variant{runner.AtLeastOnce()}
 	s.Expect = 100 * time.Second
 	short := []string{
 		"booking.after-commit", "outbox.before-mark@bookingd", "bridge.after-publish", "worker.after-claim",
@@ -96,8 +97,8 @@ func crashSample() Scenario {
 	return withPoints(s, slices.DeleteFunc(CrashPoints(), func(p CrashPoint) bool { return !slices.Contains(short, p.ID()) }), nil)
 }
 
-func crashSystem() System {
-	s := fast()
+func crashSystem() runner.System {
+	s := runner.FastSystem()
 	s.SendDeadline, s.Lease = crashDeadline, crashLease
 	// As in expired-lease: a stopped process keeps its messages, and the
 	// sweeper hands its emails to the other one.
@@ -113,7 +114,7 @@ func crashSystem() System {
 }
 
 // withPoints gives the scenario its points, of which want chooses cells; nil: all.
-func withPoints(s Scenario, points []CrashPoint, want func(policy string, p CrashPoint, act string) bool) Scenario {
+func withPoints(s runner.Scenario, points []CrashPoint, want func(policy string, p CrashPoint, act string) bool) runner.Scenario {
 	if want == nil {
 		want = func(string, CrashPoint, string) bool { return true }
 	}
@@ -127,17 +128,17 @@ func withPoints(s Scenario, points []CrashPoint, want func(policy string, p Cras
 		}
 		return all
 	}
-	s.FaultsOf = func(v Variant) (names []string) {
+	s.FaultsOf = func(v runner.Variant) (names []string) {
 		for _, k := range chosen(v.Policy) {
 			names = append(names, k.Name())
 		}
 		return names
 	}
-	s.Variants = slices.DeleteFunc(s.Variants, func(v Variant) bool { return len(s.FaultsOf(v)) == 0 })
+	s.Variants = slices.DeleteFunc(s.Variants, func(v runner.Variant) bool { return len(s.FaultsOf(v)) == 0 })
 	for _, v := range s.Variants {
 		s.FaultNames = append(s.FaultNames, s.FaultsOf(v)...)
 	}
-	s.Faults = func(env *Env) []faults.Fault { return crashFaults(env, chosen(env.Variant.Policy)) }
+	s.Faults = func(env *runner.Env) []faults.Fault { return crashFaults(env, chosen(env.Variant.Policy)) }
 	return s
 }
 
@@ -166,7 +167,7 @@ const (
 // crashable is a target whose processes stop at crash points; the pipeline is one.
 type crashable interface {
 	targets.Target
-	changer
+	runner.Changer
 	CrashPoints(process string) *targets.CrashPoints
 	States(ctx context.Context) (map[string]string, error)
 	PurgeRetryQueues(ctx context.Context) (int, error)
@@ -183,13 +184,13 @@ type crashable interface {
 
 // crashRun is what the faults of one variant share. They take place one after another.
 type crashRun struct {
-	env        *Env
+	env        *runner.Env
 	target     crashable         // nil: the target has no crash points
 	lastKilled map[string]string // kind of process → the last one that was killed or paused
 	latest     *crashCase        // the last one that was injected
 }
 
-func crashFaults(env *Env, cases []*crashCase) []faults.Fault {
+func crashFaults(env *runner.Env, cases []*crashCase) []faults.Fault {
 	r := &crashRun{env: env, lastKilled: map[string]string{}}
 	if t, ok := env.Target.(crashable); ok && env.System.CrashPoints {
 		r.target = t
@@ -231,9 +232,9 @@ type crashCase struct {
 	mu         sync.Mutex
 	start, end int64
 	batches    int
-	customers  []Booking // of all batches
-	process    string    // the process
-	hit        string    // the witness
+	customers  []runner.Booking // of all batches
+	process    string           // the process
+	hit        string           // the witness
 	paused     time.Duration
 	took       bool // all was idle before the process was resumed
 	err        error
@@ -330,7 +331,7 @@ func (s *crashCase) victim() targets.Process {
 
 // runBatch lets a few customers book, and kills or pauses the process at the crash point. It
 // returns false when the process did not reach the point.
-func (s *crashCase) runBatch(ctx context.Context, victim targets.Process, passage int, customers []Booking) (hit bool, err error) {
+func (s *crashCase) runBatch(ctx context.Context, victim targets.Process, passage int, customers []runner.Booking) (hit bool, err error) {
 	current := &batch{crashCase: s, victim: victim, customers: customers}
 	s.mu.Lock()
 	s.batches++
@@ -370,7 +371,7 @@ func (s *crashCase) runBatch(ctx context.Context, victim targets.Process, passag
 	return true, s.awaitIdle(ctx, current, crashIdleTimeout)
 }
 
-func (s *crashCase) key(b Booking) string {
+func (s *crashCase) key(b runner.Booking) string {
 	if s.point.Path == pathOffer {
 		return s.run.target.CampaignKey(s.campaign(), b.Recipient)
 	}
@@ -439,7 +440,7 @@ func (s *crashCase) awaitIdle(ctx context.Context, p *batch, bound time.Duration
 			quiet = 0
 		}
 		switch {
-		case quiet >= idlePolls:
+		case quiet >= runner.IdlePolls:
 			return nil
 		case time.Now().After(deadline):
 			return wait.Missed(fmt.Errorf("not idle %s after the fault: %s", bound, why))
@@ -501,9 +502,9 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 		switch {
 		case statusFits(states[key], reported):
 		case reported == "pending", reported == "failed": // the report of a replay may be late too
-			s.run.env.Missed(missedLimit{From: began, To: evidence.Now(), Invariant: "reported-status-is-true", Key: key, Text: text})
+			s.run.env.Missed(runner.MissedLimit{From: began, To: evidence.Now(), Invariant: "reported-status-is-true", Key: key, Text: text})
 		default:
-			s.run.env.findings.breach("reported-status-is-true", key, text)
+			s.run.env.Findings.Breach("reported-status-is-true", key, text)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 	"mailproof/internal/sleep"
 )
@@ -23,7 +24,7 @@ import (
 type batch struct {
 	*crashCase
 	victim    targets.Process
-	customers []Booking
+	customers []runner.Booking
 	// isCaught: the victim has reached the point, and answers nobody.
 	isCaught atomic.Bool
 }
@@ -51,7 +52,7 @@ func (p *batch) before(ctx context.Context) error {
 func (p *batch) past(ctx context.Context) error {
 	switch p.point.Path {
 	case pathCancelled:
-		return p.each(ctx, func(ctx context.Context, b Booking) error {
+		return p.each(ctx, func(ctx context.Context, b runner.Booking) error {
 			if err := p.confirm(ctx, b); err != nil {
 				return err
 			}
@@ -73,11 +74,13 @@ func (p *batch) past(ctx context.Context) error {
 	case pathOrphan:
 		return nil // its lease runs out by itself
 	case pathMalformed:
-		return p.oneByOne(ctx, func(ctx context.Context, b Booking) error {
+		return p.oneByOne(ctx, func(ctx context.Context, b runner.Booking) error {
 			return p.run.target.ProduceMalformedEvent(ctx, b.ID, "no event: "+b.ID)
 		})
 	case pathBroken:
-		return p.oneByOne(ctx, func(ctx context.Context, b Booking) error { return p.run.target.WriteRefusedEvent(ctx, "broken:"+b.ID) })
+		return p.oneByOne(ctx, func(ctx context.Context, b runner.Booking) error {
+			return p.run.target.WriteRefusedEvent(ctx, "broken:"+b.ID)
+		})
 	case pathOffer:
 		return p.offer(ctx)
 	case pathPosted, pathWithdrawn, pathProduced, pathOneBatch:
@@ -118,13 +121,13 @@ func (p *batch) unread(ctx context.Context) (string, error) {
 }
 
 // request lets a service ask for a message to the customer.
-func (p *batch) request(ctx context.Context, b Booking) error {
+func (p *batch) request(ctx context.Context, b runner.Booking) error {
 	path := p.point.Path
-	n := Notification{Key: b.ID, To: b.Recipient, Kafka: path == pathProduced || path == pathOneBatch, OneBatch: path == pathOneBatch}
+	n := runner.Notification{Key: b.ID, To: b.Recipient, Kafka: path == pathProduced || path == pathOneBatch, OneBatch: path == pathOneBatch}
 	if path == pathWithdrawn {
-		n.SendAfter, n.Then = Duration(crashLease), []Step{{Do: Cancel}}
+		n.SendAfter, n.Then = runner.Duration(crashLease), []runner.Step{{Do: runner.Cancel}}
 	}
-	newClients(p.run.target, evidence.Now, p.run.env.Record).notify(ctx, n, "", 0)
+	runner.NewClients(p.run.target, evidence.Now, p.run.env.Record).Notify(ctx, n, "", 0)
 	return ctx.Err()
 }
 
@@ -157,7 +160,7 @@ func (p *batch) keys() []string {
 }
 
 // each does it for all customers in parallel.
-func (p *batch) each(ctx context.Context, do func(context.Context, Booking) error) error {
+func (p *batch) each(ctx context.Context, do func(context.Context, runner.Booking) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, b := range p.customers {
 		g.Go(func() error { return do(ctx, b) })
@@ -165,7 +168,7 @@ func (p *batch) each(ctx context.Context, do func(context.Context, Booking) erro
 	return g.Wait()
 }
 
-func (p *batch) oneByOne(ctx context.Context, do func(context.Context, Booking) error) error {
+func (p *batch) oneByOne(ctx context.Context, do func(context.Context, runner.Booking) error) error {
 	for _, b := range p.customers {
 		if err := do(ctx, b); err != nil {
 			return err
@@ -176,13 +179,13 @@ func (p *batch) oneByOne(ctx context.Context, do func(context.Context, Booking) 
 
 func (p *batch) confirmAll(ctx context.Context) error { return p.each(ctx, p.confirm) }
 
-func (p *batch) confirm(ctx context.Context, b Booking) error {
+func (p *batch) confirm(ctx context.Context, b runner.Booking) error {
 	return p.op(ctx, "confirm", b, func(ctx context.Context) evidence.OpOutcome {
 		return p.run.target.Confirm(ctx, b.ID, b.Recipient)
 	})
 }
 
-func (p *batch) op(ctx context.Context, name string, b Booking, do func(context.Context) evidence.OpOutcome) error {
+func (p *batch) op(ctx context.Context, name string, b runner.Booking, do func(context.Context) evidence.OpOutcome) error {
 	o := evidence.Op{Name: name, Booking: b.ID, Key: p.key(b), Recipient: b.Recipient, Intended: evidence.Now()}
 	return p.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { o.Outcome = do(ctx) })
 }
@@ -192,9 +195,9 @@ func (p *batch) op(ctx context.Context, name string, b Booking, do func(context.
 func (p *batch) operate(ctx context.Context, o evidence.Op, do func(context.Context, *evidence.Op)) error {
 	ctx, cancel := context.WithTimeout(ctx, crashFind)
 	defer cancel()
-	customer := p.run.env.customer()
-	customer.calls = int(crashFind / retryPause)
-	return customer.operate(ctx, o, do)
+	customer := p.run.env.Customer()
+	customer.Calls = int(crashFind / runner.RetryPause)
+	return customer.Operate(ctx, o, do)
 }
 
 // await waits until each email of the batch is in that state, and DEAD with its
@@ -265,7 +268,7 @@ func (p *batch) orphan(ctx context.Context) error {
 const replayMore = 2
 
 // replay asks the chosen process to replay an email. Without an answer it asks another process.
-func (p *batch) replay(ctx context.Context, b Booking) error {
+func (p *batch) replay(ctx context.Context, b runner.Booking) error {
 	return p.op(ctx, "replay", b, func(ctx context.Context) evidence.OpOutcome {
 		_, err := p.run.target.ReplayOne(ctx, p.operator(), p.key(b), replayMore)
 		return outcomeOf(err)
@@ -287,10 +290,10 @@ func (p *batch) operator() string {
 }
 
 // discard discards an email, and then replays it by its key.
-func (p *batch) discard(ctx context.Context, b Booking) error {
+func (p *batch) discard(ctx context.Context, b runner.Booking) error {
 	wait := overdue.Begin(overdue.Response)
 	for deadline := time.Now().Add(crashFind); ; {
-		try, cancel := context.WithTimeout(ctx, callTimeout)
+		try, cancel := context.WithTimeout(ctx, runner.CallTimeout)
 		err := p.run.target.DiscardOne(try, p.operator(), p.key(b))
 		cancel()
 		if err == nil {
@@ -299,7 +302,7 @@ func (p *batch) discard(ctx context.Context, b Booking) error {
 		if time.Now().After(deadline) {
 			return wait.Missed(err)
 		}
-		if !sleep.For(ctx, retryPause) {
+		if !sleep.For(ctx, runner.RetryPause) {
 			return err
 		}
 	}

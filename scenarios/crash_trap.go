@@ -10,6 +10,7 @@ import (
 
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 )
 
@@ -138,15 +139,15 @@ func (s *crashCase) recipients() string {
 	return s.point.Path + "*"
 }
 
-func (s *crashCase) draw(r *rand.Rand) []Booking {
+func (s *crashCase) draw(r *rand.Rand) []runner.Booking {
 	n := crashBatch
 	if s.point.Path == pathBroken {
 		n = 1 // each takes its time: see hitWait
 	}
-	customers := make([]Booking, n)
+	customers := make([]runner.Booking, n)
 	for i := range customers {
-		id := drawUUID(r)
-		customers[i] = Booking{ID: id, Recipient: fmt.Sprintf("%s.%s@customers.test", s.point.Path, id[:8])}
+		id := runner.DrawUUID(r)
+		customers[i] = runner.Booking{ID: id, Recipient: fmt.Sprintf("%s.%s@customers.test", s.point.Path, id[:8])}
 	}
 	return customers
 }

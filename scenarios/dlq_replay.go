@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 	"mailproof/internal/sleep"
 )
@@ -19,16 +20,16 @@ import (
 // dlqReplay rejects every email until all are DEAD with a dead letter and an alert. Then the
 // mail server works again, three operators replay all emails at the same moment, and a fourth one
 // afterwards (AC7). Each email is delivered once.
-func dlqReplay() Scenario {
-	s := Scenario{
+func dlqReplay() runner.Scenario {
+	s := runner.Scenario{
 		Name:       "dlq-replay",
 		Title:      "every email is DEAD; the mail server works again, and four operators replay them",
 		Proves:     []string{"AC7", "M6-04", "M6-14", "TRAP-M6-10", "CASE-5"},
-		Variants:   []Variant{atLeastOnce()},
+		Variants:   []runner.Variant{runner.AtLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     everyEmail(),
-		System:     fast(),
-		Load:       Load{Baseline: 20, Bookings: 320, PerSecond: 40},
+		Checks:     runner.EveryEmail(),
+		System:     runner.FastSystem(),
+		Load:       runner.Load{Baseline: 20, Bookings: 320, PerSecond: 40},
 		FaultNames: []string{faultReplays},
 		Quiesce:    90 * time.Second,
 		Expect:     70 * time.Second,
@@ -38,7 +39,7 @@ func dlqReplay() Scenario {
 	// A replay can miss a dead letter that a worker or another replay is handling. The service
 	// removes it at its next sync.
 	s.System.DLQSyncEvery = time.Second
-	s.Faults = func(env *Env) []faults.Fault { return []faults.Fault{newReplays(env)} }
+	s.Faults = func(env *runner.Env) []faults.Fault { return []faults.Fault{newReplays(env)} }
 	return s
 }
 
@@ -55,17 +56,17 @@ const (
 // replays is a background fault: the rejection of all emails, and the three replays after it.
 type replays struct {
 	*faults.Task
-	env    *Env
-	target replayer
+	env    *runner.Env
+	target runner.Replayer
 	rule   string
 
 	mu      sync.Mutex
 	reports []targets.ReplayReport
 }
 
-func newReplays(env *Env) *replays {
+func newReplays(env *runner.Env) *replays {
 	r := &replays{Task: faults.NewTask(), env: env}
-	r.target, _ = env.Target.(replayer)
+	r.target, _ = env.Target.(runner.Replayer)
 	return r
 }
 
@@ -123,7 +124,7 @@ func (r *replays) awaitDead(ctx context.Context) error {
 		if dead >= want {
 			return nil
 		}
-		if !sleep.For(ctx, pollEvery) {
+		if !sleep.For(ctx, runner.PollEvery) {
 			return ctx.Err()
 		}
 	}
@@ -133,7 +134,7 @@ func (r *replays) awaitDead(ctx context.Context) error {
 // replay makes one operator's replay, and records it as an operation on every email.
 func (r *replays) replay(ctx context.Context, pace float64) error {
 	call := evidence.Now()
-	report, err := r.target.ReplayDead(ctx, replayAttempts, pace)
+	report, err := r.target.ReplayDead(ctx, runner.ReplayAttempts, pace)
 	returned := evidence.Now()
 	for _, b := range r.env.Plan.DuringFaults {
 		r.env.Record(evidence.Op{

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/mutants"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/internal/docgen"
 	"mailproof/reports"
@@ -20,7 +21,7 @@ func TestDocsListEveryCheck(t *testing.T) {
 	t.Parallel()
 	const page = "../docs/reference/checks.md"
 	// Package verify adds the checks of the run itself, which no scenario names.
-	general := append(everyEmail(), "well-formed-history", "assurance", "provider-breach")
+	general := append(runner.EveryEmail(), "well-formed-history", "assurance", "provider-breach")
 	requirements := regexp.MustCompile(` \((M6|A1|A2|AC|OB|TRAP|CASE|C-)[^)]*\)`)
 	rows := map[string]string{}
 	for _, c := range slices.Concat(verify.Checkers(), Checks(nil)) {
@@ -35,7 +36,7 @@ func TestDocsListEveryCheck(t *testing.T) {
 		rows[mark] += fmt.Sprintf("| %s | %s |\n", name, requirements.ReplaceAllString(c.Statement(), ""))
 	}
 	require.Equal(t, len(general), strings.Count(rows["every"], "\n"), "a name in general is no check")
-	rows["every"] += docgen.Row(docgen.Code(noHang), "No step [times out while it waits for the system](../harness/gate.md#a-system-that-hangs).")
+	rows["every"] += docgen.Row(docgen.Code(runner.NoHang), "No step [times out while it waits for the system](../harness/gate.md#a-system-that-hangs).")
 
 	for mark, table := range rows {
 		docgen.Block(t, page, mark, docgen.Header("check", "what must hold")+table)
@@ -81,7 +82,7 @@ func seedsThatRun(scenario, variant string) (seeds int) {
 }
 
 // runBy names the make target that runs a scenario, and says so if that target leaves variants out.
-func runBy(s Scenario) string {
+func runBy(s runner.Scenario) string {
 	if s.OnDemand {
 		return docgen.Code("make chaos SCENARIO=" + s.Name)
 	}
@@ -126,11 +127,11 @@ func listItem(label string, names ...string) string {
 }
 
 func furtherChecks(checks []string) []string {
-	return slices.DeleteFunc(slices.Clone(checks), func(name string) bool { return slices.Contains(everyEmail(), name) })
+	return slices.DeleteFunc(slices.Clone(checks), func(name string) bool { return slices.Contains(runner.EveryEmail(), name) })
 }
 
 // describeVariants lists together the variants that have the same description.
-func describeVariants(s Scenario) (text string) {
+func describeVariants(s runner.Scenario) (text string) {
 	var descriptions []string
 	variants := map[string][]string{}
 	for _, v := range s.Variants {
@@ -154,7 +155,7 @@ func describeVariants(s Scenario) (text string) {
 
 // describeVariant lists faults, checks and settings. A variant that draws a schedule has those of its schedules, and
 // not the scenario's own.
-func describeVariant(s Scenario, v Variant) string {
+func describeVariant(s runner.Scenario, v runner.Variant) string {
 	if s.Drawn == nil || s.Drawn(v, 1) == nil {
 		return listItem("Faults", s.FaultNames...) +
 			listItem("Further checks", furtherChecks(s.Checks)...) +
@@ -162,9 +163,9 @@ func describeVariant(s Scenario, v Variant) string {
 	}
 	const seeds = 30
 	var faultNames, checks []string
-	inEverySeed := assignments(s.of(v, 1).System.Env)
+	inEverySeed := assignments(s.For(v, 1).System.Env)
 	for seed := range uint64(seeds) {
-		drawn := s.of(v, seed+1)
+		drawn := s.For(v, seed+1)
 		faultNames = append(faultNames, drawn.FaultNames...)
 		checks = append(checks, furtherChecks(drawn.Checks)...)
 		settings := assignments(drawn.System.Env)
@@ -208,7 +209,7 @@ func TestDocsShowAScheduleThatCanRun(t *testing.T) {
 	examples := regexp.MustCompile("(?s)```jsonc?\n(.*?)```").FindAllSubmatch(append(page, yourEmails...), -1)
 	require.NotEmpty(t, examples)
 	for _, example := range examples {
-		schedule, err := parseSchedule("docs/harness/write-a-scenario.md", example[1])
+		schedule, err := runner.ParseSchedule("docs/harness/write-a-scenario.md", example[1])
 		require.NoError(t, err)
 		require.NotEmpty(t, schedule.Faults)
 		require.Empty(t, schedule.Warnings())

@@ -12,10 +12,11 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 )
 
 const (
-	// backlogEvents wait in Kafka when the customers of a fault book. They repeat the cancellations of backlogBookings.
+	// backlogEvents wait in Kafka when the customers of a fault book. They repeat the cancellations of runner.BacklogBookings.
 	backlogEvents = 12_000
 	// backlogCustomers book before each fault, and as many during it. Every second booking was cancelled first.
 	backlogCustomers = 20
@@ -41,26 +42,28 @@ const (
 
 // eventBacklog shows that tickets overtake a backlog of events, and that those of cancelled bookings do not. A ticket
 // that has overtaken stays cancellable when its partition moves.
-func eventBacklog() Scenario {
-	system := fast()
+func eventBacklog() runner.Scenario {
+	system := runner.FastSystem()
 	system.MailServices = 2
 	system.MaxAttempts = deferredAttempts
 	for len(system.RetryDelays) < deferredAttempts-1 {
 		system.RetryDelays = append(system.RetryDelays, slices.Max(system.RetryDelays))
 	}
-	return Scenario{
-		Name:        "event-backlog",
-		Title:       "tickets go ahead of thousands of cancellations in Kafka, but not of their own, while notifyd is killed and the group rebalances",
-		Proves:      []string{"A2-10", "C-08", "TRAP-C2-1"},
-		Variants:    []Variant{atLeastOnce()},
-		Minimums:    evidence.Minimums{Confirmed: 300, Faults: 3},
-		Undelivered: func(Variant, Plan) int { return backlogBookings + backlogSales*backlogCustomers/2 + deferredTickets }, // those cancelled in time
-		Checks:      append(everyEmail(), "cancel-is-honoured", cancellationsOvertake),
-		System:      system,
-		Load:        Load{Baseline: 300, PerSecond: 30},
-		FaultNames:  []string{faultFirstKilled, faultRebalance, faultSecondKilled},
-		Faults: func(env *Env) []faults.Fault {
-			b := &backlogOfEvents{env: env, customers: newClients(env.Target, evidence.Now, env.Record)}
+	return runner.Scenario{
+		Name:     "event-backlog",
+		Title:    "tickets go ahead of thousands of cancellations in Kafka, but not of their own, while notifyd is killed and the group rebalances",
+		Proves:   []string{"A2-10", "C-08", "TRAP-C2-1"},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Minimums: evidence.Minimums{Confirmed: 300, Faults: 3},
+		Undelivered: func(runner.Variant, runner.Plan) int {
+			return runner.BacklogBookings + backlogSales*backlogCustomers/2 + deferredTickets
+		}, // those cancelled in time
+		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", runner.CancellationsOvertake),
+		System:     system,
+		Load:       runner.Load{Baseline: 300, PerSecond: 30},
+		FaultNames: []string{faultFirstKilled, faultRebalance, faultSecondKilled},
+		Faults: func(env *runner.Env) []faults.Fault {
+			b := &backlogOfEvents{env: env, customers: runner.NewClients(env.Target, evidence.Now, env.Record)}
 			return faults.Sequence(evidence.Now, nil,
 				b.outage(faultFirstKilled, "notifyd-1", evidence.Killed, killProcess),
 				b.outage(faultRebalance, "notifyd-2", evidence.Stopped, b.cancelAcrossHandover),
@@ -73,9 +76,9 @@ func eventBacklog() Scenario {
 
 // backlogOfEvents is one run of event-backlog.
 type backlogOfEvents struct {
-	env       *Env
-	customers *clients
-	cancelled []Booking // their cancellations are repeated
+	env       *runner.Env
+	customers *runner.Clients
+	cancelled []runner.Booking // their cancellations are repeated
 }
 
 // disturbance ends a process. It reports whether the backlog has lasted for as long as its story needs.
@@ -106,11 +109,11 @@ func (b *backlogOfEvents) prepare(ctx context.Context) error {
 	if b.cancelled != nil {
 		return nil
 	}
-	b.cancelled = groupOfCustomers(b.env, "backlog", backlogBookings, backlogPace)
+	b.cancelled = runner.GroupOfCustomers(b.env, "backlog", runner.BacklogBookings, backlogPace)
 	for i := range b.cancelled {
 		b.cancelled[i].Overtaken = true
 	}
-	b.customers.drive(ctx, evidence.Now(), b.cancelled, nil)
+	b.customers.Drive(ctx, evidence.Now(), b.cancelled, nil)
 	return b.exec(ctx, fmt.Sprintf(slowHoldsSQL, 0.0)+";"+slowHoldsTriggerSQL)
 }
 
@@ -119,7 +122,7 @@ func (b *backlogOfEvents) inject(ctx context.Context, name string, victim faults
 	if err := b.slowDown(ctx, slowHoldsSeconds); err != nil {
 		return faults.Witness{}, err
 	}
-	if err := b.env.produceCancellations(ctx, b.cancelled, backlogEvents); err != nil {
+	if err := b.env.ProduceCancellations(ctx, b.cancelled, backlogEvents); err != nil {
 		return faults.Witness{}, err
 	}
 	if err := b.awaitStored(ctx, b.sell(ctx, "before-"+name)); err != nil {
@@ -147,18 +150,18 @@ func (b *backlogOfEvents) inject(ctx context.Context, name string, victim faults
 }
 
 // sell returns the bookings that must get their ticket.
-func (b *backlogOfEvents) sell(ctx context.Context, group string) []Booking {
-	bookings := groupOfCustomers(b.env, group, backlogCustomers, backlogPace)
+func (b *backlogOfEvents) sell(ctx context.Context, group string) []runner.Booking {
+	bookings := runner.GroupOfCustomers(b.env, group, backlogCustomers, backlogPace)
 	for i := range bookings {
 		bookings[i].Overtaken = i%2 == 0
 	}
-	b.customers.drive(ctx, evidence.Now(), bookings, nil)
-	return slices.DeleteFunc(bookings, func(booking Booking) bool { return booking.Overtaken })
+	b.customers.Drive(ctx, evidence.Now(), bookings, nil)
+	return slices.DeleteFunc(bookings, func(booking runner.Booking) bool { return booking.Overtaken })
 }
 
-func (b *backlogOfEvents) awaitStored(ctx context.Context, bookings []Booking) error {
+func (b *backlogOfEvents) awaitStored(ctx context.Context, bookings []runner.Booking) error {
 	desk := b.env.Site().Desk
-	isMissing := func(booking Booking) bool {
+	isMissing := func(booking runner.Booking) bool {
 		state, err := desk.State(ctx, b.env.Target.Key(booking.ID, 1))
 		return err != nil || state == ""
 	}

@@ -8,6 +8,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 const (
@@ -33,8 +34,8 @@ func (b *backlogOfEvents) cancelAcrossHandover(ctx context.Context, p faults.Sto
 		return false, err
 	}
 	defer b.env.Mail.RemoveRule(rule)
-	deferred := groupOfCustomers(b.env, deferredGroup, deferredTickets, 0)
-	b.customers.drive(ctx, evidence.Now(), deferred, nil)
+	deferred := runner.GroupOfCustomers(b.env, deferredGroup, deferredTickets, 0)
+	b.customers.Drive(ctx, evidence.Now(), deferred, nil)
 	if err := b.awaitStored(ctx, deferred); err != nil {
 		return false, err
 	}
@@ -42,7 +43,7 @@ func (b *backlogOfEvents) cancelAcrossHandover(ctx context.Context, p faults.Sto
 		return false, err
 	}
 	for _, booking := range deferred {
-		if err := b.customers.step(ctx, booking, Cancel, 1); err != nil {
+		if err := b.customers.Step(ctx, booking, runner.Cancel, 1); err != nil {
 			return false, err
 		}
 	}
@@ -62,15 +63,15 @@ func (b *backlogOfEvents) cancelAcrossHandover(ctx context.Context, p faults.Sto
 
 // awaitNoAttempt returns when each ticket has been seen outside an attempt. An attempt that began before the
 // cancellation was stored may rightly succeed.
-func (b *backlogOfEvents) awaitNoAttempt(ctx context.Context, bookings []Booking) error {
+func (b *backlogOfEvents) awaitNoAttempt(ctx context.Context, bookings []runner.Booking) error {
 	return b.awaitStates(ctx, "the attempts of the deferred tickets have ended", bookings, "cancelled", "failed", "pending")
 }
 
 // awaitStates returns when the ticket of each booking has been in one of the states.
-func (b *backlogOfEvents) awaitStates(ctx context.Context, what string, bookings []Booking, states ...string) error {
+func (b *backlogOfEvents) awaitStates(ctx context.Context, what string, bookings []runner.Booking, states ...string) error {
 	left := slices.Clone(bookings)
 	return awaitInBacklog(ctx, what, func() bool {
-		left = slices.DeleteFunc(left, func(booking Booking) bool {
+		left = slices.DeleteFunc(left, func(booking runner.Booking) bool {
 			state, err := b.env.Site().Desk.State(ctx, b.env.Target.Key(booking.ID, 1))
 			return err == nil && slices.Contains(states, state)
 		})

@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 	"mailproof/internal/sleep"
 )
@@ -23,16 +24,16 @@ import (
 //
 // An experiment that could not be run has no witness, so the run is invalid. Another
 // outcome than the expected one fails the run.
-func experiments(chosen ...string) Scenario {
+func experiments(chosen ...string) runner.Scenario {
 	list := experimentsOf(chosen)
-	s := Scenario{
+	s := runner.Scenario{
 		Name:     experimentsName,
 		Title:    "single experiments, each with the outcome that must be seen",
-		Variants: []Variant{atLeastOnce()},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 500, Faults: len(list)},
-		Checks:   append(everyEmail(), "cancel-is-honoured", "expected-outcome"),
-		System:   fast(),
-		Load:     Load{Baseline: 20, Bookings: 490, PerSecond: 24},
+		Checks:   append(runner.EveryEmail(), "cancel-is-honoured", "expected-outcome"),
+		System:   runner.FastSystem(),
+		Load:     runner.Load{Baseline: 20, Bookings: 490, PerSecond: 24},
 		Expect:   60 * time.Second,
 	}
 	// As in cancel-races, an email must stay held until its cancellation arrives.
@@ -42,7 +43,7 @@ func experiments(chosen ...string) Scenario {
 		s.FaultNames = append(s.FaultNames, x.name)
 		s.Proves = append(s.Proves, strings.ToUpper(x.name))
 	}
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		all := make([]faults.Fault, len(list))
 		for i, x := range list {
 			all[i] = newExperimentRun(env, x)
@@ -82,9 +83,9 @@ func experimentNames() []string {
 func isExperiment(name string) bool { return len(experimentsOf([]string{name})) == 1 && name != "" }
 
 type experimentEnv struct {
-	*Env
+	*runner.Env
 	experiment experiment
-	booking    Booking // of the experiment's own customer, not in the plan
+	booking    runner.Booking // of the experiment's own customer, not in the plan
 }
 
 const experimentTimeout = 30 * time.Second
@@ -144,10 +145,10 @@ type experimentRun struct {
 	seen string
 }
 
-func newExperimentRun(env *Env, x experiment) *experimentRun {
+func newExperimentRun(env *runner.Env, x experiment) *experimentRun {
 	return &experimentRun{Task: faults.NewTask(), env: &experimentEnv{
 		Env: env, experiment: x,
-		booking: Booking{ID: drawUUID(env.Rand(x.name)), Recipient: x.name + "@customers.test"},
+		booking: runner.Booking{ID: runner.DrawUUID(env.Rand(x.name)), Recipient: x.name + "@customers.test"},
 	}}
 }
 

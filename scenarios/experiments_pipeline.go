@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/internal/plural"
 )
 
@@ -69,7 +70,7 @@ func (s *experimentEnv) cancel(ctx context.Context) error {
 
 func (s *experimentEnv) op(ctx context.Context, name string, do func(context.Context) evidence.OpOutcome) error {
 	o := evidence.Op{Name: name, Booking: s.booking.ID, Key: s.key(), Recipient: s.booking.Recipient}
-	return s.customer().operate(ctx, o, func(ctx context.Context, o *evidence.Op) { o.Outcome = do(ctx) })
+	return s.Customer().Operate(ctx, o, func(ctx context.Context, o *evidence.Op) { o.Outcome = do(ctx) })
 }
 
 func (s *experimentEnv) key() string { return s.Target.Key(s.booking.ID, 1) }
@@ -179,7 +180,7 @@ func runRelayLock(ctx context.Context, s *experimentEnv) (string, error) {
 // runOutboxBatch uses the outbox of the mail service: its relay is the same code, and the booking
 // service ignores events that are not its own.
 func runOutboxBatch(ctx context.Context, s *experimentEnv) (string, error) {
-	target, ok := s.Target.(repeater)
+	target, ok := s.Target.(runner.Repeater)
 	if !ok {
 		return "", errors.New("the target publishes no events about emails")
 	}
@@ -214,7 +215,7 @@ FROM generate_series(1, 5) n ORDER BY n`, target.MailTopic()); err != nil {
 // runDuplicateEvent confirms a booking and publishes its event again, more times.
 func runDuplicateEvent(more int, foreign bool) func(context.Context, *experimentEnv) (string, error) {
 	return func(ctx context.Context, s *experimentEnv) (string, error) {
-		topic, ok := s.Target.(repeater)
+		topic, ok := s.Target.(runner.Repeater)
 		if !ok {
 			return "", errors.New("the target's events cannot be repeated")
 		}
@@ -237,7 +238,7 @@ func rowsAndCopies(ctx context.Context, s *experimentEnv) (string, error) {
 }
 
 func runTombstone(ctx context.Context, s *experimentEnv) (string, error) {
-	topic, ok := s.Target.(repeater)
+	topic, ok := s.Target.(runner.Repeater)
 	if !ok {
 		return "", errors.New("the target's events cannot be forged")
 	}

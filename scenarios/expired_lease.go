@@ -9,6 +9,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -20,17 +21,17 @@ const resumes = 8
 // collection or a frozen virtual machine would. Another worker takes the email over and
 // delivers it. When the first one is resumed, the 354 is in its socket, but it no longer owns
 // the email.
-func expiredLease() Scenario {
-	s := Scenario{
+func expiredLease() runner.Scenario {
+	s := runner.Scenario{
 		Name:     "expired-lease",
 		Title:    "a worker is paused past its lease and resumed before the final dot",
 		Proves:   []string{"OB-02", "OB-04", "TRAP-1-3"},
-		Variants: []Variant{atLeastOnce()},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:   append(withEarlySweeper(), "expired-lease-sends-nothing"),
-		System:   fast(),
+		Checks:   append(runner.EveryEmailWithEarlySweeper(), "expired-lease-sends-nothing"),
+		System:   runner.FastSystem(),
 		// Each pause needs a session to hold, and lasts 4 s, seldom 10.
-		Load:       Load{Baseline: 20, Bookings: 2500, PerSecond: 10, UntilFaultsEnd: true},
+		Load:       runner.Load{Baseline: 20, Bookings: 2500, PerSecond: 10, UntilFaultsEnd: true},
 		Expect:     55 * time.Second,
 		Quiesce:    90 * time.Second,
 		FaultNames: []string{faultPaused},
@@ -41,7 +42,7 @@ func expiredLease() Scenario {
 	// process. Half of the sweeper's wake-up messages go to the paused process too, until the
 	// broker misses its heartbeats after 10 s. So the sweeper runs early and often.
 	s.System.SweepEvery, s.System.SweepGrace = 250*time.Millisecond, 200*time.Millisecond
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		// Paused for so long past the lease that a late dot cannot be taken for one
 		// that was slow on a busy machine.
 		pauseLength := s.System.Lease + 2*time.Second

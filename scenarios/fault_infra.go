@@ -10,6 +10,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -24,29 +25,29 @@ const (
 
 // infraScenario has what all scenarios with faults in the infrastructure share: tickets arrive
 // at a steady pace until the last fault is removed. The faults come in turn, from the catalogue.
-func infraScenario(name, title string, faultNames ...string) Scenario {
-	s := Scenario{
+func infraScenario(name, title string, faultNames ...string) runner.Scenario {
+	s := runner.Scenario{
 		Name: name, Title: title,
-		Variants:   []Variant{atLeastOnce()},
+		Variants:   []runner.Variant{runner.AtLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: len(faultNames)},
 		Checks:     infraChecks(),
-		System:     fast(),
-		Load:       Load{Baseline: 20, Bookings: 6000, PerSecond: 25, UntilFaultsEnd: true},
+		System:     runner.FastSystem(),
+		Load:       runner.Load{Baseline: 20, Bookings: 6000, PerSecond: 25, UntilFaultsEnd: true},
 		Quiesce:    90 * time.Second,
 		Expect:     60 * time.Second,
 		FaultNames: faultNames,
 		Exclusive:  true,
 	}
 	s.System.WatchReadiness = true
-	s.Faults = func(env *Env) []faults.Fault { return faultsInTurn(env, faultNames, usual) }
+	s.Faults = func(env *runner.Env) []faults.Fault { return faultsInTurn(env, faultNames, usual) }
 	return s
 }
 
 // faultsInTurn injects faults of the catalogue with [outagesInTurn].
-func faultsInTurn(env *Env, names []string, p faults.Params) []faults.Fault {
+func faultsInTurn(env *runner.Env, names []string, p faults.Params) []faults.Fault {
 	outages := make([]faults.Outage, len(names))
 	for i, name := range names {
-		outages[i] = env.outage(name, p)
+		outages[i] = env.Outage(name, p)
 	}
 	return outagesInTurn(env, outages...)
 }
@@ -55,13 +56,13 @@ func faultsInTurn(env *Env, names []string, p faults.Params) []faults.Fault {
 var usual = faults.Params{Lasts: outage, Every: 3, Wait: time.Minute}
 
 // outagesInTurn injects one fault after the other, each when the system has recovered.
-func outagesInTurn(env *Env, outages ...faults.Outage) []faults.Fault {
+func outagesInTurn(env *runner.Env, outages ...faults.Outage) []faults.Fault {
 	return faults.Sequence(evidence.Now, func(ctx context.Context) error { return awaitRecovery(ctx, env) }, outages...)
 }
 
 // awaitRecovery waits until every process is ready and an email has been delivered since the
 // call, at most recoveryBound. checkRecovery finds a system that does not recover.
-func awaitRecovery(ctx context.Context, env *Env) error {
+func awaitRecovery(ctx context.Context, env *runner.Env) error {
 	before, end := env.Stored(), time.Now().Add(recoveryBound)
 	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
 		recovered := env.Stored() > before && (env.Unready == nil || len(env.Unready()) == 0)
@@ -71,7 +72,7 @@ func awaitRecovery(ctx context.Context, env *Env) error {
 
 // infraChecks are those of a scenario that breaks the infrastructure.
 func infraChecks() []string {
-	return append(everyEmail(), "faults-under-load", "recovers-without-restart", "readiness-follows-outage")
+	return append(runner.EveryEmail(), "faults-under-load", "recovers-without-restart", "readiness-follows-outage")
 }
 
 func checkUnderLoad(c *checking) {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -118,7 +119,7 @@ func TestAFaultOfAProcessExplainsItsEnd(t *testing.T) {
 // A gap counts to the fault in whose time it lies.
 func TestGapsAreMeasured(t *testing.T) {
 	t.Parallel()
-	var own runnerFindings
+	var own runner.Findings
 	runChecks(infraRun(), &own, "recovers-without-restart")
 	first, ok := measurement(&own, "longest gap without a delivery, postgres-killed")
 	require.True(t, ok)

@@ -6,6 +6,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 // response is how the mail server answers an email. Its name begins the recipient's address, so that
@@ -48,7 +49,7 @@ func responses() []response {
 }
 
 // refusalsOf is the fault that answers each kind of email in its own way.
-func refusalsOf(env *Env, all []response) *faults.MailRules {
+func refusalsOf(env *runner.Env, all []response) *faults.MailRules {
 	refusals := &faults.MailRules{Title: "refusals", Server: env.Mail}
 	for _, f := range all {
 		if f.code != 0 {

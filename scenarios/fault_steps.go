@@ -7,6 +7,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 // drawGap draws a pause between lo and hi at each call.
@@ -23,13 +24,13 @@ func drawGaps(r *rand.Rand, n int, lo, hi time.Duration) []time.Duration {
 	return gaps
 }
 
-func stoppableProcess(env *Env, name string) faults.Stoppable {
+func stoppableProcess(env *runner.Env, name string) faults.Stoppable {
 	p, _ := env.Process(name).(faults.Stoppable)
 	return p
 }
 
 // impossibleFaults returns faults that are skipped, with the reason.
-func impossibleFaults(env *Env, names []string, why string) []faults.Fault {
+func impossibleFaults(env *runner.Env, names []string, why string) []faults.Fault {
 	outages := make([]faults.Outage, len(names))
 	for i, name := range names {
 		outages[i] = faults.Outage{Title: name, Unavailable: errors.New(why)}

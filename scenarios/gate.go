@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -97,7 +98,7 @@ func Criteria() []Criterion {
 		},
 		{
 			ID: "AC6", Text: "with 50k marketing emails queued, tickets CONFIRMED→sent p95 < 5 s",
-			Scenario: floodName, Variant: atLeastOnce().Name(), By: []string{"ticket-latency", "backlog-present", "flood-is-accepted", "marketing-rate", "nothing-lost"},
+			Scenario: floodName, Variant: runner.AtLeastOnce().Name(), By: []string{"ticket-latency", "backlog-present", "flood-is-accepted", "marketing-rate", "nothing-lost"},
 			Figure: func(r results) string {
 				return fmt.Sprintf("tickets p95 %s in the flood, %s alone (< 5 s), %s; at least %.0f marketing emails waited",
 					milliseconds(r.measured("tickets in the flood, to SENT, p95")), milliseconds(r.measured("tickets alone, to SENT, p95")),
@@ -120,9 +121,9 @@ func Criteria() []Criterion {
 		{
 			ID: combinedID, Text: "with default settings, 50k marketing emails are sent through kills, lost replies and cancellations that overtake: nothing lost, nothing twice, nothing cancelled sent, p95 of all tickets < 5 s",
 			Scenario: wholeFloodName,
-			variants: []string{atMostOnce().Name(), idempotentHTTP().Name()}, // their guarantee depends on no timing
+			variants: []string{runner.AtMostOnce().Name(), runner.IdempotentHTTP().Name()}, // their guarantee depends on no timing
 			By: []string{
-				"nothing-lost", "duplicates-explained", "cancel-is-honoured", "enough-delivered", "campaign-delivered", allTicketsFast, cancellationsOvertake,
+				"nothing-lost", "duplicates-explained", "cancel-is-honoured", "enough-delivered", "campaign-delivered", runner.AllTicketsFast, runner.CancellationsOvertake,
 			},
 			Figure: results.wholeFlood,
 		},
@@ -182,23 +183,23 @@ func ChooseCriteria(all []Criterion, ids []string) ([]Criterion, error) {
 
 // GateScenarios are the scenarios that decide the criteria, each once, in the order of
 // the criteria.
-func GateScenarios(all []Scenario, criteria []Criterion) []Scenario {
+func GateScenarios(all []runner.Scenario, criteria []Criterion) []runner.Scenario {
 	var parts []Criterion
 	for _, c := range criteria {
 		parts = append(parts, c.parts()...)
 	}
-	var chosen []Scenario
+	var chosen []runner.Scenario
 	for _, part := range parts {
-		named := func(s Scenario) bool { return s.Name == part.Scenario }
+		named := func(s runner.Scenario) bool { return s.Name == part.Scenario }
 		i := slices.IndexFunc(all, named)
 		if i < 0 || slices.ContainsFunc(chosen, named) {
 			continue
 		}
 		s := all[i]
-		s.first = false // in a gate, it uses the time in which AC4 waits for its retries
+		s.RunsFirst = false // in a gate, it uses the time in which AC4 waits for its retries
 		// Company excuses a missed time limit, so the variants of a scenario must not be company for each other.
-		s.serial = true
-		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v Variant) bool {
+		s.Serial = true
+		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v runner.Variant) bool {
 			return !slices.ContainsFunc(parts, func(c Criterion) bool { return c.restsOn(s.Name, v.Name()) })
 		})
 		chosen = append(chosen, s)
@@ -307,7 +308,7 @@ type results struct {
 	others  []summary.Scenario // of the same run
 }
 
-func (c Criterion) results(sum summary.Run, all []Scenario) results {
+func (c Criterion) results(sum summary.Run, all []runner.Scenario) results {
 	var r results
 	there := map[string]bool{}
 	for _, s := range sum.Scenarios {
@@ -399,7 +400,7 @@ func (c Criterion) decideVariant(s summary.Scenario) (v verify.Verdict, why stri
 		}
 		mine = append(mine, f)
 		// Among the worst findings, prefer a hang or one of a check in By.
-		named := f.Invariant == noHang || slices.Contains(c.By, f.Invariant)
+		named := f.Invariant == runner.NoHang || slices.Contains(c.By, f.Invariant)
 		if verify.Worse(v, f.Verdict) != v || f.Verdict == v && named && !spoken {
 			v, why, spoken = f.Verdict, strings.TrimSpace(f.Invariant+" "+f.Key)+": "+f.Text, named
 		}

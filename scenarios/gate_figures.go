@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 )
 
@@ -124,7 +125,7 @@ func (r results) idling() string {
 		refused = fmt.Sprintf(" %.1f %% while it refuses connections,", results{list: r.others[i:]}.measured(refusedCPU))
 	}
 	return fmt.Sprintf("%s %.1f %% of a core while the server rejects every email,%s %.1f %% idle (< %d %%); %.3g deliveries per email",
-		mailService, r.measured(downCPU), refused, r.measured(idleCPU), maxCPU, r.measured("deliveries per email"))
+		runner.MailService, r.measured(downCPU), refused, r.measured(runner.IdleCPU), maxCPU, r.measured("deliveries per email"))
 }
 
 // mainQueues are the two main queues and the dead-letter queue as M6-03 and M6-04

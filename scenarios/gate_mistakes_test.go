@@ -59,7 +59,7 @@ func requireRedLine(t *testing.T, m mutants.Mutant, line string) {
 	require.NoError(t, err, m.Name)
 	chosen, err := Select(GateScenarios(All(Draw{RealDelays: true}), criteria), []string{m.Scenario})
 	require.NoError(t, err, "%s does not run the variant of %s", line, m.Name)
-	require.Contains(t, chosen[0].of(chosen[0].Variants[0], 1).Checks, m.Invariant, m.Name)
+	require.Contains(t, chosen[0].For(chosen[0].Variants[0], 1).Checks, m.Invariant, m.Name)
 	sum := passedGate(t)
 	editVariant(&sum, m.Scenario, finds(verify.Fail, m.Invariant))
 	require.Equal(t, verify.Fail, DecideGate(sum, criteria, again).Verdict, m.Name)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -22,7 +23,7 @@ func passedGate(t *testing.T) summary.Run {
 	for _, s := range chosen {
 		for _, v := range s.Variants {
 			result := summary.Scenario{
-				Name: s.Name, Policy: v.Name(), Verdict: verify.Pass, Seconds: 10, Dir: variantFolder(s, v),
+				Name: s.Name, Policy: v.Name(), Verdict: verify.Pass, Seconds: 10, Dir: s.Name + "-" + v.Name(),
 				RetryDelays: s.System.RetryDelays, MaxAttempts: s.System.MaxAttempts,
 				Counts: verify.Counts{Confirmed: 520, Delivered: 520},
 			}
@@ -264,7 +265,7 @@ func TestCriteriaAreBusyOnlyIfNothingElseIsWrong(t *testing.T) {
 	t.Parallel()
 	ranBusy := func(s *summary.Scenario) { s.Machine = "the machine was late" }
 	missedLimit := func(s *summary.Scenario) {
-		finds(verify.Invalid, untouchedStayFast)(s)
+		finds(verify.Invalid, runner.UntouchedStayFast)(s)
 		s.Findings[0].Limit = true
 	}
 	type changes = []func(*summary.Scenario)
@@ -296,7 +297,7 @@ func TestEachCriterionNamesItsScenarioAndItsChecks(t *testing.T) {
 			i := slices.Index(list(chosen), part.Scenario)
 			require.NotEqual(t, -1, i, part.Scenario)
 			for _, v := range chosen[i].Variants {
-				require.Subset(t, chosen[i].of(v, 1).Checks, part.By, c.ID)
+				require.Subset(t, chosen[i].For(v, 1).Checks, part.By, c.ID)
 			}
 		}
 	}
@@ -347,8 +348,8 @@ func TestAGateSavedWithoutTheFailureScenariosKeepsItsVerdict(t *testing.T) {
 func TestALineHasTheReasonAndTheEvidenceOfItsWorstVariant(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ id, variant, check, evidence string }{
-		{"AC3", "kill-mid-send/at-most-once", noHang, "kill-mid-send-at-most-once/history.jsonl"},
-		{faultsID, "expired-lease", noHang, "expired-lease-at-least-once/history.jsonl"},
+		{"AC3", "kill-mid-send/at-most-once", runner.NoHang, "kill-mid-send-at-most-once/history.jsonl"},
+		{faultsID, "expired-lease", runner.NoHang, "expired-lease-at-least-once/history.jsonl"},
 		{"AC2", "dlq-replay", "quorum-queues", "dlq-replay-at-least-once/queues.txt"},
 	} {
 		sum := passedGate(t)
@@ -366,7 +367,7 @@ func TestAPassAtTheSecondTrySaysSoWithTheFirstReason(t *testing.T) {
 		sum := passedGate(t)
 		editVariant(&sum, variant, func(s *summary.Scenario) {
 			s.First = &summary.Scenario{}
-			finds(verify.Invalid, noHang)(s.First)
+			finds(verify.Invalid, runner.NoHang)(s.First)
 		})
 		g := DecideGate(sum, Criteria(), again)
 		require.Regexp(t, "^"+id+" pass  "+variant+" passed at the second try: .*no-hang: planted", reports.GateLine(criterion(t, g, id)))

@@ -8,6 +8,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -71,15 +72,15 @@ func (c handoverCase) fault() string {
 }
 
 // system has the default settings of the services, also those that the harness otherwise shortens.
-func (c handoverCase) system() System {
-	s := notifydDefaults()
+func (c handoverCase) system() runner.System {
+	s := runner.NotifydDefaults()
 	switch c.program {
 	case "bookingd":
 		s.BookingServices = 2
 	case "notifyd":
 		s.MailServices = 2
 	case "monolithd":
-		s = monolithdDefaults()
+		s = runner.MonolithdDefaults()
 		s.MailServices = 2
 		s.WakeUps = c.server == evidence.RabbitMQ
 	}
@@ -96,27 +97,27 @@ func handoverLimit(fault string) time.Duration {
 }
 
 // handover has a variant for each of the [handoverCases]. They have few customers and mostly wait, so several run at once.
-func handover() Scenario {
-	cases := map[Variant]handoverCase{}
-	s := Scenario{
+func handover() runner.Scenario {
+	cases := map[runner.Variant]handoverCase{}
+	s := runner.Scenario{
 		Name:       "handover",
 		Title:      "of two instances with default settings, one stops for good or lacks one of its servers, and the other takes over",
 		Proves:     []string{"A2-03", "A2-10"},
 		Minimums:   evidence.Minimums{Confirmed: handoverCustomers},
-		Checks:     append(everyEmail(), peerTakesOver),
+		Checks:     append(runner.EveryEmail(), peerTakesOver),
 		System:     handoverCase{}.system(),
-		systemOf:   func(v Variant) System { return cases[v].system() },
-		Load:       Load{Baseline: handoverCustomers, PerSecond: 5},
+		SystemOf:   func(v runner.Variant) runner.System { return cases[v].system() },
+		Load:       runner.Load{Baseline: handoverCustomers, PerSecond: 5},
 		FaultNames: []string{faultInstanceStopped, faultInstanceCutOff},
-		FaultsOf:   func(v Variant) []string { return []string{cases[v].fault()} },
-		Faults: func(env *Env) []faults.Fault {
+		FaultsOf:   func(v runner.Variant) []string { return []string{cases[v].fault()} },
+		Faults: func(env *runner.Env) []faults.Fault {
 			return faults.Sequence(evidence.Now, nil, handoverOutage(env, cases[env.Variant]))
 		},
 		Quiesce: 90 * time.Second, // the second message of an email may wait in the retry queue of one minute
 		Expect:  time.Minute,
 	}
 	for _, c := range handoverCases() {
-		v := Variant{Policy: atLeastOnce().Policy, procedure: c.name()}
+		v := runner.Variant{Policy: runner.AtLeastOnce().Policy, Procedure: c.name()}
 		cases[v] = c
 		s.Variants = append(s.Variants, v)
 	}
@@ -128,7 +129,7 @@ func checkPeerTakesOver(c *checking) {
 		var longest time.Duration
 		for _, key := range c.Keys {
 			m := c.Mails[key]
-			switch request := firstAcknowledged(m); {
+			switch request := runner.FirstAcknowledged(m); {
 			case request == nil:
 			case request.Name == evidence.OpNotify:
 				checkReminderIsStopped(c, f, m)
@@ -147,14 +148,14 @@ func checkTicketIsTakenOver(c *checking, f evidence.Fault, m *verify.Mail, confi
 	deadline := confirmed + int64(limit)
 	arrived := acceptedAt(m)
 	isReportedLate := slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool {
-		return Deed(o.Name) == Ask && o.Answer == "pending" && o.Call > deadline
+		return runner.Deed(o.Name) == runner.Ask && o.Answer == "pending" && o.Call > deadline
 	})
 	switch {
 	case arrived == 0 || arrived > f.End:
 		arrived = f.End
 		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket was not delivered during %s on %s", f.Name, f.Target))
 	case arrived > deadline:
-		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket waited for %.1f s, and the limit is %s", seconds(arrived-confirmed), limit))
+		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket waited for %.1f s, and the limit is %s", runner.Seconds(arrived-confirmed), limit))
 	case isReportedLate:
 		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket was delivered, and still reported as pending %s after its confirmation", limit))
 	}
@@ -164,13 +165,13 @@ func checkTicketIsTakenOver(c *checking, f evidence.Fault, m *verify.Mail, confi
 func checkReminderIsStopped(c *checking, f evidence.Fault, m *verify.Mail) {
 	c.looked(1)
 	arrived := acceptedAt(m)
-	i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return Deed(o.Name) == Cancel && o.Outcome == evidence.OpOK })
+	i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return runner.Deed(o.Name) == runner.Cancel && o.Outcome == evidence.OpOK })
 	switch {
 	case arrived == 0:
 	case i < 0 || arrived < m.Ops[i].Return+int64(handoverLimit(f.Name)):
 		c.find(verify.Invalid, m.Key, "the booking was not cancelled early enough before its reminder")
 	default:
 		cancelled := m.Ops[i].Return
-		c.missedFor(m.Key, cancelled, arrived, fmt.Sprintf("the reminder was sent %.1f s after its booking was cancelled", seconds(arrived-cancelled)))
+		c.missedFor(m.Key, cancelled, arrived, fmt.Sprintf("the reminder was sent %.1f s after its booking was cancelled", runner.Seconds(arrived-cancelled)))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/faults/proxy"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 	"mailproof/internal/sleep"
 )
@@ -48,22 +49,22 @@ type configurable interface {
 // handingOver is one run of a [handoverCase].
 type handingOver struct {
 	handoverCase
-	env       *Env
+	env       *runner.Env
 	desk      targets.Desk
-	customers *clients
+	customers *runner.Clients
 	victim    configurable
 	peer      faults.Stoppable // gets the customers' requests
 	proxy     *proxy.Proxy     // between the victim and its server
 	reminders []targets.Notification
 }
 
-func handoverOutage(env *Env, c handoverCase) faults.Outage {
+func handoverOutage(env *runner.Env, c handoverCase) faults.Outage {
 	victim, ok := env.Process(c.program + "-2").(configurable)
 	if !ok {
 		return faults.Outage{Title: c.fault(), Unavailable: errors.New("the target has no second process with settings of its own")}
 	}
 	h := &handingOver{
-		handoverCase: c, env: env, desk: env.Site().Desk, customers: newClients(env.Target, evidence.Now, env.Record),
+		handoverCase: c, env: env, desk: env.Site().Desk, customers: runner.NewClients(env.Target, evidence.Now, env.Record),
 		victim: victim, peer: stoppableProcess(env, c.program+"-1"),
 	}
 	o := faults.Outage{Title: c.fault(), Target: victim.Name(), Processes: []string{victim.Name()}, Prepare: h.prepare, Inject: h.inject}
@@ -81,7 +82,7 @@ func handoverOutage(env *Env, c handoverCase) faults.Outage {
 }
 
 // reroute gives processes one proxy to a server, from their next start to the end of the variant.
-func reroute(env *Env, server evidence.Server, processes ...configurable) (*proxy.Proxy, error) {
+func reroute(env *runner.Env, server evidence.Server, processes ...configurable) (*proxy.Proxy, error) {
 	route := routes[server]
 	servers := loopbackAddress.FindAllString(processes[0].Setting(route.setting), -1)
 	if len(servers) == 0 {
@@ -101,7 +102,7 @@ func reroute(env *Env, server evidence.Server, processes ...configurable) (*prox
 	return link, nil
 }
 
-func closeWithVariant(env *Env, link *proxy.Proxy) {
+func closeWithVariant(env *runner.Env, link *proxy.Proxy) {
 	closeEnv := env.Close
 	env.Close = func(ctx context.Context) error { return errors.Join(closeEnv(ctx), link.Close()) }
 }
@@ -147,15 +148,15 @@ func stopCleanly(ctx context.Context, p faults.Stoppable) error {
 }
 
 // remindBaseline gives each booking of the baseline a reminder.
-func remindBaseline(ctx context.Context, env *Env, customers *clients, after time.Duration) ([]targets.Notification, error) {
+func remindBaseline(ctx context.Context, env *runner.Env, customers *runner.Clients, after time.Duration) ([]targets.Notification, error) {
 	desk := env.Site().Desk
 	var reminders []targets.Notification
 	for _, b := range env.Plan.Baseline {
-		b.Reminder = Duration(after)
-		n := b.reminder().asked(b.ID)
+		b.Reminder = runner.Duration(after)
+		n := b.ReminderNotification().Request(b.ID)
 		reminders = append(reminders, n)
 		o := evidence.Op{Name: evidence.OpNotify, Key: n.DedupeKey(), Recipient: n.To, Terms: n.Terms}
-		if err := customers.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { desk.Remind(ctx, o, n) }); err != nil {
+		if err := customers.Operate(ctx, o, func(ctx context.Context, o *evidence.Op) { desk.Remind(ctx, o, n) }); err != nil {
 			return nil, err
 		}
 	}
@@ -170,7 +171,7 @@ func (h *handingOver) inject(ctx context.Context) (faults.Witness, error) {
 	}
 	first := h.sellTickets(ctx, "during") // before the cancellations, which must get past a ticket that is stuck
 	for _, b := range h.env.Plan.Baseline {
-		if err := h.customers.step(ctx, b, Cancel, 1); err != nil {
+		if err := h.customers.Step(ctx, b, runner.Cancel, 1); err != nil {
 			return faults.Witness{}, err
 		}
 	}
@@ -178,9 +179,9 @@ func (h *handingOver) inject(ctx context.Context) (faults.Witness, error) {
 		h.awaitTickets(ctx, h.sellTickets(ctx, "after")) // the victim must not take the work back
 	}
 	for _, n := range h.reminders {
-		awaitUntil(ctx, n.Terms.SendAfter.Add(ac6), func() bool {
+		awaitUntil(ctx, n.Terms.SendAfter.Add(runner.TicketP95Limit), func() bool {
 			state, err := h.desk.State(ctx, n.DedupeKey())
-			return err == nil && !unfinished(state)
+			return err == nil && !runner.IsUnfinished(state)
 		})
 	}
 	seen := h.witness()
@@ -205,22 +206,22 @@ func (h *handingOver) breakVictim(ctx context.Context) error {
 	return nil
 }
 
-func (h *handingOver) sellTickets(ctx context.Context, group string) []Booking {
-	bookings := groupOfCustomers(h.env, group, handoverCustomers, handoverPace)
-	h.customers.drive(ctx, evidence.Now(), bookings, nil)
+func (h *handingOver) sellTickets(ctx context.Context, group string) []runner.Booking {
+	bookings := runner.GroupOfCustomers(h.env, group, handoverCustomers, handoverPace)
+	h.customers.Drive(ctx, evidence.Now(), bookings, nil)
 	return bookings
 }
 
 // awaitTickets reports whether the customers were told in time that their tickets were sent.
-func (h *handingOver) awaitTickets(ctx context.Context, bookings []Booking) (inTime bool) {
+func (h *handingOver) awaitTickets(ctx context.Context, bookings []runner.Booking) (inTime bool) {
 	inTime = awaitUntil(ctx, time.Now().Add(handoverLimit(h.fault())), func() bool {
-		return !slices.ContainsFunc(bookings, func(b Booking) bool {
-			status, err := h.env.Target.(reporting).ReportedStatus(ctx, b.ID)
+		return !slices.ContainsFunc(bookings, func(b runner.Booking) bool {
+			status, err := h.env.Target.(runner.StatusReporter).ReportedStatus(ctx, b.ID)
 			return err != nil || status == "pending"
 		})
 	})
 	for _, b := range bookings {
-		_ = h.customers.step(ctx, b, Ask, 1) // the history has its outcome
+		_ = h.customers.Step(ctx, b, runner.Ask, 1) // the history has its outcome
 	}
 	return inTime
 }

@@ -9,6 +9,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 const randomKills = 4
@@ -16,23 +17,23 @@ const randomKills = 4
 // killMidSend is T6.2: SIGKILL of the mail service while the mail server holds one of its sessions at
 // each stage, and at random moments. Messages that were not acked must be delivered again (AC3), and
 // only the policy may allow a duplicate.
-func killMidSend() Scenario {
-	s := Scenario{
+func killMidSend() runner.Scenario {
+	s := runner.Scenario{
 		Name:     "kill-mid-send",
 		Title:    "notifyd is killed while it sends",
 		Proves:   []string{"AC3", "M6-10", "M6-16", "OB-04"},
-		Variants: []Variant{atLeastOnce(), atMostOnce()},
-		Minimums: evidence.Minimums{Confirmed: 300, Faults: 2, Injections: map[string]int{"kill-while-held": len(drawKills(rng(0, "", "")))}},
-		Checks:   everyEmail(),
-		System:   fast(),
+		Variants: []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce()},
+		Minimums: evidence.Minimums{Confirmed: 300, Faults: 2, Injections: map[string]int{"kill-while-held": len(drawKills(runner.NewRand(0, "", "")))}},
+		Checks:   runner.EveryEmail(),
+		System:   runner.FastSystem(),
 		// Each kill waits for an email: the kills take longer than the 300 emails of the
 		// minimum.
-		Load:       Load{Baseline: 30, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
+		Load:       runner.Load{Baseline: 30, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
 		Expect:     50 * time.Second,
 		Cost:       1, // each kill is a new start: two variants at once can overload two cores
 		Quiesce:    90 * time.Second,
 		FaultNames: []string{"kill-while-held", "kill-at-random"},
-		Faults: func(env *Env) []faults.Fault {
+		Faults: func(env *runner.Env) []faults.Fault {
 			victim := env.Sender()
 			one := new(sync.Mutex)
 			r := env.Rand("kills")
@@ -42,7 +43,7 @@ func killMidSend() Scenario {
 			}
 		},
 	}
-	s.System.Env = withoutSweeper()
+	s.System.Env = runner.WithoutSweeper()
 	// A kill costs each claimed email an attempt, so delivery is guaranteed only with more attempts than kills.
 	s.System.MaxAttempts = s.Minimums.Injections["kill-while-held"] + randomKills + 1
 	for len(s.System.RetryDelays) < s.System.MaxAttempts-1 {

@@ -4,14 +4,15 @@ import (
 	"strings"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 // lateDependencies starts the services before anything that they need.
-func lateDependencies() Scenario {
+func lateDependencies() runner.Scenario {
 	const before = "started-before-parts"
 	s := infraScenario("late-dependencies", "the services are started before Postgres, RabbitMQ and Kafka", before)
 	s.Proves = []string{"A2-03", "A2-10"}
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		var all []faults.Stoppable
 		for _, p := range env.Target.Processes() {
 			stoppable := stoppableProcess(env, p.Name())
@@ -21,7 +22,7 @@ func lateDependencies() Scenario {
 			all = append(all, stoppable)
 		}
 		return outagesInTurn(env, faults.StartedBefore(env.Stack, all, env.Unready, func(process string) []string {
-			if strings.HasPrefix(process, mailService) {
+			if strings.HasPrefix(process, runner.MailService) {
 				return []string{"database", "RabbitMQ", "Kafka"}
 			}
 			return []string{"database"} // the outbox waits for the rest

@@ -3,19 +3,21 @@ package scenarios
 import (
 	"fmt"
 	"math/rand/v2"
+
+	"mailproof/harness/runner"
 )
 
-// everyWayIn gives the first customers of a scenario what [Schedule.DrawOwnMessages] draws.
-func everyWayIn(s Scenario, customers int) Scenario {
+// everyWayIn gives the first customers of a scenario what [runner.Schedule.DrawOwnMessages] draws.
+func everyWayIn(s runner.Scenario, customers int) runner.Scenario {
 	s.System.SMS, s.System.OwnTemplates = true, true
 	s.Checks = append(s.Checks, "delay-is-honoured", "expiry-is-honoured")
-	s.Undelivered = func(_ Variant, p Plan) int { return p.mayExpire() }
+	s.Undelivered = func(_ runner.Variant, p runner.Plan) int { return p.MayExpire() }
 	adjust := s.Adjust
-	s.Adjust = func(p *Plan, r *rand.Rand) {
+	s.Adjust = func(p *runner.Plan, r *rand.Rand) {
 		if adjust != nil {
 			adjust(p, r)
 		}
-		drawn := Schedule{Customers: p.DuringFaults[:min(customers, len(p.DuringFaults))]}
+		drawn := runner.Schedule{Customers: p.DuringFaults[:min(customers, len(p.DuringFaults))]}
 		drawn.DrawOwnMessages(r)
 		p.Notifications = drawn.Notifications
 	}
@@ -23,7 +25,7 @@ func everyWayIn(s Scenario, customers int) Scenario {
 }
 
 // recipients of the bookings, in order of arrival.
-func recipients(bookings []Booking) []string {
+func recipients(bookings []runner.Booking) []string {
 	all := make([]string, len(bookings))
 	for i, b := range bookings {
 		all[i] = b.Recipient

@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -24,7 +25,7 @@ const (
 	faultSMSLate, faultSMSRefused = "sms-replies-late", "sms-refusals"
 )
 
-// Kinds of number: see [phoneNumber].
+// Kinds of number: see [runner.PhoneNumber].
 const (
 	acceptedNumber = iota + 3
 	invalidNumber
@@ -35,7 +36,7 @@ const (
 	lateAfterNumber
 )
 
-func numberPrefix(kind int) string { return strings.TrimSuffix(phoneNumber(kind, 0), "0000000") }
+func numberPrefix(kind int) string { return strings.TrimSuffix(runner.PhoneNumber(kind, 0), "0000000") }
 
 // smsResponses are named by the beginning of their numbers. After 408, Twilio has not read the request.
 func smsResponses() []response {
@@ -49,19 +50,19 @@ func smsResponses() []response {
 }
 
 // withSMS gives one in so many customers a phone, with the kinds of number in turn.
-func withSMS(s Scenario, oneIn int, kinds ...int) Scenario {
+func withSMS(s runner.Scenario, oneIn int, kinds ...int) runner.Scenario {
 	s.System.SMS, s.Checks = true, append(s.Checks, smsTakePart)
 	adjust, undelivered := s.Adjust, s.Undelivered
-	s.Adjust = func(p *Plan, r *rand.Rand) {
+	s.Adjust = func(p *runner.Plan, r *rand.Rand) {
 		if adjust != nil {
 			adjust(p, r)
 		}
 		for i := 0; i < len(p.DuringFaults); i += oneIn {
-			p.DuringFaults[i].Phone = phoneNumber(kinds[i/oneIn%len(kinds)], i)
+			p.DuringFaults[i].Phone = runner.PhoneNumber(kinds[i/oneIn%len(kinds)], i)
 		}
 	}
 	if undelivered != nil {
-		s.Undelivered = func(v Variant, p Plan) int {
+		s.Undelivered = func(v runner.Variant, p runner.Plan) int {
 			n := undelivered(v, p)
 			for _, b := range p.DuringFaults {
 				f, ok := responseOf(b.Phone)
@@ -73,8 +74,8 @@ func withSMS(s Scenario, oneIn int, kinds ...int) Scenario {
 	if name, rules := smsRules(kinds); len(rules) > 0 {
 		others := s.Faults
 		s.FaultNames, s.Minimums.Faults = append(s.FaultNames, name), s.Minimums.Faults+1
-		s.Faults = func(env *Env) []faults.Fault {
-			return append(others(env), faults.SMSRules(name, env.sms, rules))
+		s.Faults = func(env *runner.Env) []faults.Fault {
+			return append(others(env), faults.SMSRules(name, env.SMS, rules))
 		}
 	}
 	return s

@@ -11,23 +11,24 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 // lostReply lets the mail server store the email and lose the 250 (T6.7). The connection is
 // closed, reset or silent, or an HTTP proxy answers 502. The policy decides what happens next.
 // An SMTP server also rejects the next attempt of some emails with 550, and disconnects after
 // the 250 of others.
-func lostReply() Scenario {
-	return Scenario{
+func lostReply() runner.Scenario {
+	return runner.Scenario{
 		Name:     "lost-reply",
 		Title:    "the mail server stores the email, and its 250 is lost",
 		Proves:   []string{"OB-01", "OB-03", "OB-04", "OB-07", "M6-16"},
-		Variants: []Variant{idempotent(), atMostOnce(), atLeastOnce(), idempotentHTTP()},
+		Variants: []runner.Variant{runner.Idempotent(), runner.AtMostOnce(), runner.AtLeastOnce(), runner.IdempotentHTTP()},
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:   everyEmail(),
-		System:   fast(),
-		Load:     Load{Baseline: 30, Bookings: 300, PerSecond: 60},
-		Adjust: func(p *Plan, _ *rand.Rand) {
+		Checks:   runner.EveryEmail(),
+		System:   runner.FastSystem(),
+		Load:     runner.Load{Baseline: 30, Bookings: 300, PerSecond: 60},
+		Adjust: func(p *runner.Plan, _ *rand.Rand) {
 			for i := range p.DuringFaults {
 				if kinds := []string{deniedLater, disconnected}; i%10 < len(kinds) {
 					p.DuringFaults[i].Recipient = fmt.Sprintf("%s%04d@customers.test", kinds[i%10], i+1)
@@ -39,13 +40,13 @@ func lostReply() Scenario {
 		FaultsUntilSettled: true,
 		Expect:             35 * time.Second,
 		FaultNames:         []string{"lose-250", "smtp-session-ends"},
-		FaultsOf: func(v Variant) []string {
+		FaultsOf: func(v runner.Variant) []string {
 			if v.HTTP {
 				return []string{"lose-250"}
 			}
 			return []string{"lose-250", "smtp-session-ends"}
 		},
-		Faults: func(env *Env) []faults.Fault {
+		Faults: func(env *runner.Env) []faults.Fault {
 			others := slices.DeleteFunc(recipients(env.Plan.DuringFaults), func(to string) bool {
 				return strings.HasPrefix(to, deniedLater) || strings.HasPrefix(to, disconnected)
 			})

@@ -7,25 +7,26 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 // malformedEvents is TRAP-2-5 and TRAP-2-6: on both topics and in every queue is something that no
 // service writes. Each event is parked with an alert, each message becomes a dead letter, and what is
 // behind them continues (A2-12). An event of the known version with unknown members is read (A2-09).
-func malformedEvents() Scenario {
-	return Scenario{
+func malformedEvents() runner.Scenario {
+	return runner.Scenario{
 		Name:       "malformed-events",
 		Title:      "events and messages that cannot be decoded or stored arrive among the others",
 		Proves:     []string{"A2-12", "TRAP-2-5", "TRAP-2-6"},
-		Variants:   []Variant{atLeastOnce()},
+		Variants:   []runner.Variant{runner.AtLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     append(everyEmail(), "parked-and-alerted"),
-		System:     fast(),
-		Load:       Load{Baseline: 20, Bookings: 320, PerSecond: 45},
+		Checks:     append(runner.EveryEmail(), "parked-and-alerted"),
+		System:     runner.FastSystem(),
+		Load:       runner.Load{Baseline: 20, Bookings: 320, PerSecond: 45},
 		FaultNames: []string{"malformed-events"},
-		Faults: func(env *Env) []faults.Fault {
-			target, r := env.Target.(inner), env.Rand("malformed")
-			events, mailEvents, messages := malformedRecords(r, bookingEvent()), malformedRecords(r, mailEvent()), malformedMessages(r)
+		Faults: func(env *runner.Env) []faults.Fault {
+			target, r := env.Target.(runner.TopicTarget), env.Rand("malformed")
+			events, mailEvents, messages := runner.MalformedRecords(r, runner.BookingEvent()), runner.MalformedRecords(r, runner.MailEvent()), runner.MalformedMessages(r)
 			return []faults.Fault{faults.NewInputs("malformed-events", 50*time.Millisecond, 4*malformedCount, func(ctx context.Context, n int) (string, error) {
 				switch i := n / 4; n % 4 {
 				case 0:

@@ -5,6 +5,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 const (
@@ -17,23 +18,25 @@ const (
 // marketingFlood is T6.6: tickets alone, then while more than 50,000 marketing emails are submitted, and
 // beside them (AC6). Then the campaign is stopped, which must cancel the rest of it (C-14). [wholeFlood] sends
 // a campaign to its end. The other variants run [drawFloodSchedule].
-func marketingFlood() Scenario {
-	s := Scenario{
+func marketingFlood() runner.Scenario {
+	s := runner.Scenario{
 		Name:       floodName,
 		Title:      "tickets alongside 50,000 marketing emails; idempotent-http and at-most-once add kills, lost replies and cancellations that arrive before their confirmation",
 		Proves:     []string{"AC6", "M6-01", "M6-12", "M6-17", "OB-11", "C-14", "TRAP-M6-4", "TRAP-M6-6"},
-		Variants:   append([]Variant{atLeastOnce()}, floodFaultVariants()...),
+		Variants:   append([]runner.Variant{runner.AtLeastOnce()}, floodFaultVariants()...),
 		Drawn:      drawFloodSchedule,
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     append(everyEmail(), "cancel-is-honoured", "stop-is-honoured", "ticket-latency", "marketing-rate"),
-		System:     fast(),
-		Load:       Load{Baseline: 110, Bookings: 6000, PerSecond: ticketRate, Cancels: 750, UntilFaultsEnd: true},
-		FaultNames: []string{faultFlood},
-		Faults:     func(env *Env) []faults.Fault { return []faults.Fault{newFullFlood(env, floodMails, besideFlood)} },
+		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", "stop-is-honoured", "ticket-latency", "marketing-rate"),
+		System:     runner.FastSystem(),
+		Load:       runner.Load{Baseline: 110, Bookings: 6000, PerSecond: runner.TicketRate, Cancels: 750, UntilFaultsEnd: true},
+		FaultNames: []string{runner.FaultFlood},
+		Faults: func(env *runner.Env) []faults.Fault {
+			return []faults.Fault{runner.NewFullFlood(env, runner.FloodMails, besideFlood)}
+		},
 	}
 	s.System.SendDeadline, s.System.Lease = 5*time.Second, 15*time.Second
 	s = everyWayIn(s, s.Minimums.Confirmed)
 	s.Checks = append(s.Checks, "flood-is-accepted", "backlog-present")
-	withFlood(&s)
+	runner.WithFlood(&s)
 	return s
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"mailproof/harness/runner"
 )
 
 // The variants of marketing-flood with faults: while 50,000 marketing emails
@@ -18,24 +20,26 @@ const (
 )
 
 // floodFaultVariants are those under which no ticket may arrive twice.
-func floodFaultVariants() []Variant { return []Variant{idempotentHTTP(), atMostOnce()} }
+func floodFaultVariants() []runner.Variant {
+	return []runner.Variant{runner.IdempotentHTTP(), runner.AtMostOnce()}
+}
 
 // drawFloodSchedule returns nil for the variant that has no fault beside the flood.
-func drawFloodSchedule(v Variant, seed uint64) *Schedule {
+func drawFloodSchedule(v runner.Variant, seed uint64) *runner.Schedule {
 	if !slices.Contains(floodFaultVariants(), v) {
 		return nil
 	}
-	s := rapid.Custom(func(t *rapid.T) Schedule {
+	s := rapid.Custom(func(t *rapid.T) runner.Schedule {
 		// rapid prefers small numbers, but times must be uniform.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), seed))
-		s := Schedule{Seed: seed, Variant: v.Name(), OneSender: true, Marketing: floodMails, BehindMarketing: true}
+		s := runner.Schedule{Seed: seed, Variant: v.Name(), OneSender: true, Marketing: runner.FloodMails, BehindMarketing: true}
 		s.NoSweeper = rapid.Bool().Draw(t, "no sweeper") // it would hide a ticket whose message waits behind marketing
 		var err error
-		if s.Customers, err = DrawCustomers(r, floodCustomers, floodCustomerRate, false); err != nil {
+		if s.Customers, err = runner.DrawCustomers(r, floodCustomers, floodCustomerRate, false); err != nil {
 			t.Fatal(err)
 		}
 		for _, i := range r.Perm(floodCustomers)[:rapid.IntRange(3, 12).Draw(t, "more cancellations that overtake")] {
-			s.Customers[i].Overtaken, s.Customers[i].Then = true, []Step{{After: Duration(lateReply), Do: Cancel}}
+			s.Customers[i].Overtaken, s.Customers[i].Then = true, []runner.Step{{After: runner.Duration(runner.LateReply), Do: runner.Cancel}}
 		}
 		s.Faults = drawFloodFaults(t, r, s)
 		s.DrawOwnMessages(r)
@@ -45,23 +49,25 @@ func drawFloodSchedule(v Variant, seed uint64) *Schedule {
 }
 
 // drawFloodFaults gives each kill a part of the time, so that it meets a process that sends.
-func drawFloodFaults(t *rapid.T, r *rand.Rand, s Schedule) (all []Scheduled) {
-	between := func(from, to time.Duration) Duration { return Duration(drawGap(r, from, to)().Round(time.Millisecond)) }
-	kinds := slices.DeleteFunc(floodKills(), func(name string) bool { return !s.Allows(name) })
+func drawFloodFaults(t *rapid.T, r *rand.Rand, s runner.Schedule) (all []runner.Scheduled) {
+	between := func(from, to time.Duration) runner.Duration {
+		return runner.Duration(drawGap(r, from, to)().Round(time.Millisecond))
+	}
+	kinds := slices.DeleteFunc(runner.FloodKills(), func(name string) bool { return !s.Allows(name) })
 	kills := rapid.IntRange(2, 3).Draw(t, "kills")
 	part := floodFaultsWithin / time.Duration(kills)
 	// The first kill hits each ticket that has reached the mail server since replies became late. It waits for no
 	// state, because the changes of rows can arrive seconds late behind those of the campaign.
-	all = []Scheduled{
-		{Name: "reply-late", After: between(time.Second, part/2), Lasts: Duration(lateReply)},
-		{Name: "mail-service-killed", While: "reply-late", After: Duration(lateReply * 4 / 5)},
+	all = []runner.Scheduled{
+		{Name: "reply-late", After: between(time.Second, part/2), Lasts: runner.Duration(runner.LateReply)},
+		{Name: "mail-service-killed", While: "reply-late", After: runner.Duration(runner.LateReply * 4 / 5)},
 	}
 	for i := 1; i < kills; i++ {
-		all = append(all, Scheduled{Name: rapid.SampledFrom(kinds).Draw(t, "kill"), After: Duration(time.Duration(i)*part) + between(part/4, part), When: "SENDING"})
+		all = append(all, runner.Scheduled{Name: rapid.SampledFrom(kinds).Draw(t, "kill"), After: runner.Duration(time.Duration(i)*part) + between(part/4, part), When: "SENDING"})
 	}
 	for range rapid.IntRange(1, 2).Draw(t, "times of lost replies") {
 		share := rapid.SampledFrom([]float64{0.2, 0.1, 0.3}).Draw(t, "share")
-		all = append(all, Scheduled{Name: "reply-lost", After: between(0, floodFaultsWithin), Lasts: between(6*time.Second, 9*time.Second), Share: share})
+		all = append(all, runner.Scheduled{Name: "reply-lost", After: between(0, floodFaultsWithin), Lasts: between(6*time.Second, 9*time.Second), Share: share})
 	}
 	return all
 }

@@ -11,23 +11,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
 func TestEachSeedDrawsKillsLostRepliesAndOvertaking(t *testing.T) {
 	t.Parallel()
-	require.Nil(t, drawFloodSchedule(atLeastOnce(), 1))
+	require.Nil(t, drawFloodSchedule(runner.AtLeastOnce(), 1))
 	for _, v := range floodFaultVariants() {
 		for seed := range uint64(50) {
-			s := marketingFlood().of(v, seed<<26+seed)
-			require.Equal(t, []Variant{v}, s.Variants)
-			require.Subset(t, s.FaultNames, []string{faultFlood, "mail-service-killed", "reply-lost"})
-			require.Subset(t, s.Checks, []string{faultsMeetFlood, untouchedStayFast, ticketsGoFirst, "backlog-present", "duplicates-explained", "nothing-lost"})
-			require.True(t, slices.ContainsFunc(s.schedule.Customers, func(b Booking) bool { return b.Overtaken }))
+			s := marketingFlood().For(v, seed<<26+seed)
+			require.Equal(t, []runner.Variant{v}, s.Variants)
+			require.Subset(t, s.FaultNames, []string{runner.FaultFlood, "mail-service-killed", "reply-lost"})
+			require.Subset(t, s.Checks, []string{runner.FaultsMeetFlood, runner.UntouchedStayFast, runner.TicketsGoFirst, "backlog-present", "duplicates-explained", "nothing-lost"})
+			require.True(t, slices.ContainsFunc(s.Schedule.Customers, func(b runner.Booking) bool { return b.Overtaken }))
 		}
-		dir, s := t.TempDir(), marketingFlood().of(v, 7)
-		require.NoError(t, s.saveSchedule(dir))
-		saved, err := LoadSchedule(filepath.Join(dir, ScheduleFile))
+		dir, s := t.TempDir(), marketingFlood().For(v, 7)
+		require.NoError(t, s.SaveSchedule(dir))
+		saved, err := runner.LoadSchedule(filepath.Join(dir, runner.ScheduleFile))
 		require.NoError(t, err)
 		require.Equal(t, *drawFloodSchedule(v, 7), saved, "the seed and the file give the same run")
 		again, err := saved.Scenario("schedule")
@@ -40,20 +41,21 @@ func TestEachSeedDrawsKillsLostRepliesAndOvertaking(t *testing.T) {
 func TestTheFirstKillOfTheFloodComesWhileRepliesAreLate(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(10) {
-		s := drawFloodSchedule(idempotentHTTP(), seed)
-		kill := s.Faults[slices.IndexFunc(s.Faults, func(f Scheduled) bool { return f.Name == "mail-service-killed" })]
+		s := drawFloodSchedule(runner.IdempotentHTTP(), seed)
+		kill := s.Faults[slices.IndexFunc(s.Faults, func(f runner.Scheduled) bool { return f.Name == "mail-service-killed" })]
 		require.Empty(t, kill.When)
 		require.Equal(t, "reply-late", kill.While)
-		require.NoError(t, s.problem())
+		_, err := s.Scenario("schedule")
+		require.NoError(t, err)
 	}
 }
 
 func TestWhoRunsWhichVariantOfTheFlood(t *testing.T) {
 	t.Parallel()
-	flood := func(chosen []Scenario) []string {
-		return policies(chosen[slices.IndexFunc(chosen, func(s Scenario) bool { return s.Name == floodName })])
+	flood := func(chosen []runner.Scenario) []string {
+		return policies(chosen[slices.IndexFunc(chosen, func(s runner.Scenario) bool { return s.Name == floodName })])
 	}
-	selected := func(names ...string) []Scenario {
+	selected := func(names ...string) []runner.Scenario {
 		chosen, err := Select(All(Draw{}), names)
 		require.NoError(t, err)
 		return chosen
@@ -63,7 +65,7 @@ func TestWhoRunsWhichVariantOfTheFlood(t *testing.T) {
 		require.NotContains(t, list(short), floodName)
 		require.Equal(t, wholeFloodName, short[0].Name)
 		require.Equal(t, []string{"default-policies"}, policies(short[0]))
-		require.Equal(t, beforeAll, placesOf(short)[0].turn())
+		require.True(t, short[0].RunsFirst)
 	}
 	require.Equal(t, []string{"at-least-once"}, flood(GateScenarios(All(Draw{}), Criteria())))
 	require.Equal(t, []string{wholeFloodName}, list(selected("combined")))
@@ -124,18 +126,18 @@ func TestAFloodWithFaultsIsEvaluatedByItsUntouchedTickets(t *testing.T) {
 		check   string
 	}{
 		"touched tickets may be slow":            {func(*killRun) {}, verify.Pass, ""},
-		"untouched tickets are slow":             {func(k *killRun) { k.takes = 6 * time.Second }, verify.Fail, untouchedStayFast},
-		"they were late before the kill":         {func(k *killRun) { k.begins, k.takes = 10*time.Second, 15*time.Second }, verify.Fail, untouchedStayFast},
-		"they are slow long after the restart":   {func(k *killRun) { k.begins, k.takes = 25*time.Second, 6*time.Second }, verify.Fail, untouchedStayFast},
-		"the ticket that was hit waits for ever": {func(k *killRun) { k.hit = time.Minute }, verify.Fail, ticketsGoFirst},
-		"too few are untouched":                  {func(k *killRun) { k.untouched = 99 }, verify.Invalid, faultsMeetFlood},
-		"the kill hits no send":                  {func(k *killRun) { k.hit = 0 }, verify.Invalid, faultsMeetFlood},
-		"no cancellation overtakes":              {func(k *killRun) { k.cancelOvertakes = false }, verify.Invalid, faultsMeetFlood},
+		"untouched tickets are slow":             {func(k *killRun) { k.takes = 6 * time.Second }, verify.Fail, runner.UntouchedStayFast},
+		"they were late before the kill":         {func(k *killRun) { k.begins, k.takes = 10*time.Second, 15*time.Second }, verify.Fail, runner.UntouchedStayFast},
+		"they are slow long after the restart":   {func(k *killRun) { k.begins, k.takes = 25*time.Second, 6*time.Second }, verify.Fail, runner.UntouchedStayFast},
+		"the ticket that was hit waits for ever": {func(k *killRun) { k.hit = time.Minute }, verify.Fail, runner.TicketsGoFirst},
+		"too few are untouched":                  {func(k *killRun) { k.untouched = 99 }, verify.Invalid, runner.FaultsMeetFlood},
+		"the kill hits no send":                  {func(k *killRun) { k.hit = 0 }, verify.Invalid, runner.FaultsMeetFlood},
+		"no cancellation overtakes":              {func(k *killRun) { k.cancelOvertakes = false }, verify.Invalid, runner.FaultsMeetFlood},
 	} {
 		k := killRun{untouched: 100, takes: 200 * time.Millisecond, begins: 5 * time.Second, hit: 11 * time.Second, lostReplies: 30, cancelOvertakes: true}
 		c.change(&k)
 		verdict, checks := verify.Pass, []string{}
-		found := runChecks(k.history(), nil, faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
+		found := runChecks(k.history(), nil, runner.FaultsMeetFlood, runner.UntouchedStayFast, runner.TicketsGoFirst)
 		for _, f := range found {
 			verdict, checks = verify.Worse(verdict, f.Verdict), append(checks, f.Invariant)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
 )
@@ -37,7 +38,7 @@ func (f floodRun) history() *evidence.History {
 	b := floodBuilder{}
 	b.add(evidence.Record{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{
 		Scenario: "marketing-flood", Policy: "at-least-once", Server: "plain", Wall: time.Unix(floodWall, 1), Lease: 8 * time.Second, MaxAttempts: 4,
-		Params: map[string]string{paramWaiting: f.waiting},
+		Params: map[string]string{runner.ParamWaiting: f.waiting},
 	}})
 	b.phase(time.Second, "baseline")
 	n := f.idleN
@@ -56,7 +57,7 @@ func (f floodRun) history() *evidence.History {
 	begun, stop := asked+f.handOver, asked+f.handOver+30*time.Second
 	sent := f.beside
 	if sent == 0 {
-		sent = int(marketingRate * (stop - begun).Seconds())
+		sent = int(runner.MarketingRate * (stop - begun).Seconds())
 	}
 	b.campaign(asked, f.handOver, f.took, max(sent, 0))
 	if f.repeated {
@@ -149,7 +150,7 @@ func (b *floodBuilder) mail(key string, from, leaves time.Duration) {
 }
 
 func (b *floodBuilder) campaign(at, took time.Duration, accepted, sent int) {
-	c := &evidence.Campaign{ID: "flood", New: floodMails}
+	c := &evidence.Campaign{ID: "flood", New: runner.FloodMails}
 	if accepted > 0 {
 		c.New = accepted
 	}

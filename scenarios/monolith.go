@@ -8,28 +8,29 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 // onMonolith returns the scenarios of monolithd, a system of one program and one database: those
 // that break neither RabbitMQ nor Kafka, and some of its own.
-func onMonolith() []Scenario {
-	all := []Scenario{
+func onMonolith() []runner.Scenario {
+	all := []runner.Scenario{
 		lostReply(), killMidSend(), expiredLease(), permanentErrors(), mailServerDown(), postgresFaults(),
-		lostOrderReply(), impatientCustomers(), orderFlood(), providerFailover(atMostOnce()),
+		lostOrderReply(), impatientCustomers(), orderFlood(), providerFailover(runner.AtMostOnce()),
 	}
 	for i := range all {
 		s := &all[i]
 		s.Name = monolithPrefix + s.Name
 		s.Title = "monolithd: " + strings.ReplaceAll(s.Title, "notifyd", "monolithd")
 		s.System.Monolith = true
-		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v Variant) bool { return v.HTTP })
+		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v runner.Variant) bool { return v.HTTP })
 	}
 	return append(all, ordersLimited())
 }
 
 // lostOrderReply loses the answers to what monolithd writes: the order with its email, the claim,
 // the outcome.
-func lostOrderReply() Scenario {
+func lostOrderReply() runner.Scenario {
 	s := infraScenario("lost-commit-reply", "Postgres stores something, and its response is lost: at each place that writes",
 		"answer-lost-order", "answer-lost-claim", "answer-lost-settle")
 	s.Proves = []string{"A1-01", "C-02", "M6-10"}
@@ -40,23 +41,23 @@ func lostOrderReply() Scenario {
 
 // impatientCustomers send the same order five times at once, and cancel it at every moment of its
 // email's life.
-func impatientCustomers() Scenario {
-	s := Scenario{
+func impatientCustomers() runner.Scenario {
+	s := runner.Scenario{
 		Name:     "cancel-races",
 		Title:    "customers send each order five times at once, and cancel it at every moment of its email's life",
 		Proves:   []string{"A1-02", "C-02", "LAB-C1", "LAB-C2", "LAB-C3", "TRAP-C1-1"},
-		Variants: []Variant{atLeastOnce()},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 500},
-		Checks:   append(everyEmail(), "cancel-is-honoured", cancelsMeetSends),
-		System:   fast(),
-		Load:     Load{Baseline: 20, Bookings: 500, PerSecond: 30},
-		Adjust: func(p *Plan, r *rand.Rand) {
+		Checks:   append(runner.EveryEmail(), "cancel-is-honoured", cancelsMeetSends),
+		System:   runner.FastSystem(),
+		Load:     runner.Load{Baseline: 20, Bookings: 500, PerSecond: 30},
+		Adjust: func(p *runner.Plan, r *rand.Rand) {
 			for i := range p.DuringFaults {
 				p.DuringFaults[i].Sends = 5
-				p.DuringFaults[i].Then = []Step{{After: early(r, 200*time.Millisecond), Do: Cancel}, {Do: Ask}}
+				p.DuringFaults[i].Then = []runner.Step{{After: runner.DrawEarly(r, 200*time.Millisecond), Do: runner.Cancel}, {Do: runner.Ask}}
 			}
 		},
-		Faults: func(*Env) []faults.Fault { return nil },
+		Faults: func(*runner.Env) []faults.Fault { return nil },
 		Expect: 25 * time.Second,
 	}
 	s.System.ServiceTime = 30 * time.Millisecond // so that many cancellations meet their email while it is sent
@@ -64,19 +65,19 @@ func impatientCustomers() Scenario {
 }
 
 // orderFlood lets orders arrive at twice the rate at which their emails can be sent.
-func orderFlood() Scenario {
+func orderFlood() runner.Scenario {
 	const orders = 2000
-	s := Scenario{
+	s := runner.Scenario{
 		Name:     "flood",
 		Title:    "orders arrive faster than their emails can be sent",
 		Proves:   []string{"A1-02", "A1-05"},
-		Variants: []Variant{atLeastOnce()},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: orders},
 		// The last emails wait for all others.
-		Checks: slices.DeleteFunc(everyEmail(), func(name string) bool { return name == "on-time" }),
-		System: fast(),
-		Load:   Load{Baseline: 20, Bookings: orders, PerSecond: 160},
-		Faults: func(*Env) []faults.Fault { return nil },
+		Checks: slices.DeleteFunc(runner.EveryEmail(), func(name string) bool { return name == "on-time" }),
+		System: runner.FastSystem(),
+		Load:   runner.Load{Baseline: 20, Bookings: orders, PerSecond: 160},
+		Faults: func(*runner.Env) []faults.Fault { return nil },
 		Expect: 40 * time.Second,
 		Alone:  true, // it would delay all others
 	}
@@ -98,6 +99,6 @@ func OnMonolith(names []string) []string {
 }
 
 // NeedPostgresOnly reports whether all scenarios run on monolithd, and without RabbitMQ.
-func NeedPostgresOnly(chosen []Scenario) bool {
-	return !slices.ContainsFunc(chosen, func(s Scenario) bool { return !s.System.Monolith || s.System.WakeUps })
+func NeedPostgresOnly(chosen []runner.Scenario) bool {
+	return !slices.ContainsFunc(chosen, func(s runner.Scenario) bool { return !s.System.Monolith || s.System.WakeUps })
 }

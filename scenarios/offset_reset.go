@@ -6,28 +6,29 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
 // offsetReset is CASE-3: the bridge's offsets are reset to the beginning, so every event arrives again,
 // hundreds of them after their email was sent. No email may be sent again.
-func offsetReset() Scenario {
-	return Scenario{
+func offsetReset() runner.Scenario {
+	return runner.Scenario{
 		Name:       "offset-reset",
 		Title:      "Kafka offsets are reset to the beginning: every event comes again",
 		Proves:     []string{"CASE-3", "A2-10", "A2-13", "TRAP-2-3"},
-		Variants:   []Variant{atMostOnce()}, // no duplicate has an excuse here
+		Variants:   []runner.Variant{runner.AtMostOnce()}, // no duplicate has an excuse here
 		Minimums:   evidence.Minimums{Confirmed: 500, Faults: 2},
-		Checks:     append(everyEmail(), "absorbed"),
-		System:     fast(),
-		Load:       Load{Baseline: 20, Bookings: 520, PerSecond: 30},
+		Checks:     append(runner.EveryEmail(), "absorbed"),
+		System:     runner.FastSystem(),
+		Load:       runner.Load{Baseline: 20, Bookings: 520, PerSecond: 30},
 		FaultNames: []string{"rewind", "old-events"},
-		Faults: func(env *Env) []faults.Fault {
+		Faults: func(env *runner.Env) []faults.Fault {
 			// Late in the load, so that most emails have been sent, and while some
 			// are still being made.
 			return []faults.Fault{
 				faults.NewRewind(env.Brokers, env.Topic, env.Process("notifyd-1"), 12*time.Second),
-				faults.NewInputs("old-events", 100*time.Millisecond, 20, env.oldEvent),
+				faults.NewInputs("old-events", 100*time.Millisecond, 20, env.ConfirmLate),
 			}
 		},
 		Expect:  40 * time.Second,

@@ -6,36 +6,38 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/runner"
 )
 
 func TestOwnMessagesHaveEveryKindAndCanBeSaved(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
-		s := drawOwnMessages(atMostOnce(), seed)
+		s := drawOwnMessages(runner.AtMostOnce(), seed)
 		body, err := json.Marshal(s)
 		require.NoError(t, err)
-		again, err := parseSchedule("drawn", body)
+		again, err := runner.ParseSchedule("drawn", body)
 		require.NoError(t, err)
 		require.Equal(t, s.Notifications, again.Notifications)
-		for kind, is := range map[string]func(Notification) bool{
-			"SMS": func(n Notification) bool { return n.SMS }, "urgent": func(n Notification) bool { return n.Urgent },
-			"delayed": func(n Notification) bool { return n.SendAfter > 0 }, "by HTTP": func(n Notification) bool { return !n.Kafka },
-			"by Kafka": func(n Notification) bool { return n.Kafka },
+		for kind, is := range map[string]func(runner.Notification) bool{
+			"SMS": func(n runner.Notification) bool { return n.SMS }, "urgent": func(n runner.Notification) bool { return n.Urgent },
+			"delayed": func(n runner.Notification) bool { return n.SendAfter > 0 }, "by HTTP": func(n runner.Notification) bool { return !n.Kafka },
+			"by Kafka": func(n runner.Notification) bool { return n.Kafka },
 		} {
 			require.True(t, slices.ContainsFunc(s.Notifications, is), "seed %d: %s", seed, kind)
 		}
-		require.True(t, slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Reminder > 0 && len(b.Then) > 0 }), "a reminder of a booking that changes")
+		require.True(t, slices.ContainsFunc(s.Customers, func(b runner.Booking) bool { return b.Reminder > 0 && len(b.Then) > 0 }), "a reminder of a booking that changes")
 	}
 }
 
 func TestAScheduleWithoutOwnMessagesRunsAsInTheReleases(t *testing.T) {
 	t.Parallel()
-	s := drawOwnMessages(atMostOnce(), 1).WithoutOwnMessages()
-	s.Faults = []Scheduled{{Name: "reply-lost"}}
+	s := drawOwnMessages(runner.AtMostOnce(), 1).WithoutOwnMessages()
+	s.Faults = []runner.Scheduled{{Name: "reply-lost"}}
 	scenario, err := s.Scenario("schedule")
 	require.NoError(t, err)
 	require.False(t, scenario.System.SMS || scenario.System.OwnTemplates)
-	require.Equal(t, append(everyEmail(), "cancel-is-honoured", "cancel-is-prompt"), scenario.Checks)
+	require.Equal(t, append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt"), scenario.Checks)
 }
 
 func TestWrongNotificationsAreRefused(t *testing.T) {
@@ -50,7 +52,7 @@ func TestWrongNotificationsAreRefused(t *testing.T) {
 		"needs a phone":               `"customers": [{"id": "b", "no_email": true}]`,
 		"monolithd has no phone, rem": `"monolith": true, "customers": [{"id": "b", "reminder": "1s"}]`,
 	} {
-		_, err := parseSchedule("file", []byte(`{"variant": "at-most-once", `+fields+`}`))
+		_, err := runner.ParseSchedule("file", []byte(`{"variant": "at-most-once", `+fields+`}`))
 		require.ErrorContains(t, err, text)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
 )
@@ -34,33 +35,33 @@ const (
 // pausedAfterClaim pauses a worker between its claim and MAIL FROM. The log has no trace of the attempt, so the reader
 // takes the row, and another process delivers the email. When the worker is resumed, its lease has not run out, and
 // only the rule for a late final dot keeps it from sending a second copy.
-func pausedAfterClaim() Scenario {
-	s := Scenario{
+func pausedAfterClaim() runner.Scenario {
+	s := runner.Scenario{
 		Name:       "paused-after-claim",
 		Title:      "a worker is paused before MAIL FROM, and is resumed within its lease after the log reader has taken its row",
 		Proves:     []string{"OB-02", "OB-07"},
-		Variants:   []Variant{atMostOnce()},
+		Variants:   []runner.Variant{runner.AtMostOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     append(withEarlySweeper(), takenRowGetsNoDot, nothingStaysUnknown, exactlyOnce),
+		Checks:     append(runner.EveryEmailWithEarlySweeper(), takenRowGetsNoDot, runner.NothingStaysUnknown, runner.ExactlyOnce),
 		System:     fastRetries(),
-		Load:       Load{Baseline: 20, Bookings: 2500, PerSecond: ticketRate, UntilFaultsEnd: true},
+		Load:       runner.Load{Baseline: 20, Bookings: 2500, PerSecond: runner.TicketRate, UntilFaultsEnd: true},
 		Expect:     50 * time.Second,
 		Quiesce:    fastRetriesQuiesce,
 		FaultNames: []string{faultPausedAfterClaim},
 	}
 	s.System.MailServices = 2
 	s.System.CrashPoints = true
-	s.System.postfixLog = true
+	s.System.PostfixLog = true
 	// The reader's wake-up message may go to the paused process, so the sweeper runs early and often.
 	s.System.SweepEvery = 250 * time.Millisecond
 	s.System.SweepGrace = 200 * time.Millisecond
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		return faults.Sequence(evidence.Now, nil, slices.Repeat([]faults.Outage{pauseAfterClaim(env)}, pausesAfterClaim)...)
 	}
 	return s
 }
 
-func pauseAfterClaim(env *Env) faults.Outage {
+func pauseAfterClaim(env *runner.Env) faults.Outage {
 	victim := env.Sender()
 	o := faults.Outage{Title: faultPausedAfterClaim, Target: victim.Name(), Processes: []string{victim.Name()}, Cleanup: victim.Resume}
 	target, ok := env.Target.(crashable)
@@ -90,8 +91,8 @@ func pauseAfterClaim(env *Env) faults.Outage {
 const resentSQL = `SELECT dedupe_key FROM notifications WHERE status = 'SENT' AND token > 1 AND first_claimed_at < $1 AND sent_at > $1`
 
 // pauseUntilResent returns the emails that another process has delivered during one pause of the sender.
-func pauseUntilResent(ctx context.Context, env *Env, target crashable) (keys []string, err error) {
-	conn, err := env.connectToEmails(ctx)
+func pauseUntilResent(ctx context.Context, env *runner.Env, target crashable) (keys []string, err error) {
+	conn, err := env.ConnectToEmails(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/internal/percentile"
 )
@@ -17,31 +18,31 @@ import (
 // rejected after the dot, beside emails that the server accepts later or never. A permanent error is
 // tried once and is DEAD immediately, with a dead letter and an alert (AC5). A temporary error keeps
 // its attempts (AC4).
-func permanentErrors() Scenario {
-	return Scenario{
+func permanentErrors() runner.Scenario {
+	return runner.Scenario{
 		Name:        "permanent-errors",
 		Title:       "malformed addresses and permanent errors, alongside temporary ones",
 		Proves:      []string{"AC5", "M6-04", "M6-10", "TRAP-M6-8"},
-		Variants:    []Variant{atLeastOnce()},
+		Variants:    []runner.Variant{runner.AtLeastOnce()},
 		Minimums:    evidence.Minimums{Confirmed: 300, Faults: 1},
-		Undelivered: func(_ Variant, p Plan) int { return givenUp(p) },
-		Checks:      append(everyEmail(), deadAtOnce, stillTried),
+		Undelivered: func(_ runner.Variant, p runner.Plan) int { return givenUp(p) },
+		Checks:      append(runner.EveryEmail(), deadAtOnce, stillTried),
 		System:      fastRetries(),
 		Quiesce:     fastRetriesQuiesce,
-		Load:        Load{Baseline: 20, Bookings: 320, PerSecond: 40},
+		Load:        runner.Load{Baseline: 20, Bookings: 320, PerSecond: 40},
 		Adjust:      addressByResponse,
 		// An email with a temporary error must meet the same server again.
 		FaultsUntilSettled: true,
 		Expect:             35 * time.Second,
 		FaultNames:         []string{"refusals"},
-		Faults: func(env *Env) []faults.Fault {
+		Faults: func(env *runner.Env) []faults.Fault {
 			return []faults.Fault{refusalsOf(env, responses())}
 		},
 	}
 }
 
 // givenUp counts the emails of a plan that no server will ever take.
-func givenUp(p Plan) (n int) {
+func givenUp(p runner.Plan) (n int) {
 	for _, b := range p.DuringFaults {
 		if f, ok := responseOf(b.Recipient); ok && f.end() == "dead" {
 			n++
@@ -51,7 +52,7 @@ func givenUp(p Plan) (n int) {
 }
 
 // addressByResponse gives each booking of the faults phase a response, in the order of the seed.
-func addressByResponse(p *Plan, r *rand.Rand) {
+func addressByResponse(p *runner.Plan, r *rand.Rand) {
 	var deal []response
 	for len(deal) < len(p.DuringFaults) {
 		for _, f := range responses() {
@@ -169,7 +170,7 @@ func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
 		differs(false, "it waited for another attempt, and none can end otherwise")
 	}
 	if m.State() != f.end() {
-		differs(unfinished(m.State()), "its state is %q, not %q", m.State(), f.end())
+		differs(runner.IsUnfinished(m.State()), "its state is %q, not %q", m.State(), f.end())
 	}
 	if f.end() == "dead" && (m.DeadLetters != 1 || !m.Alerted("dead")) {
 		differs(m.DeadLetters <= 1, "%d dead letters, alerted: %t", m.DeadLetters, m.Alerted("dead"))

@@ -10,15 +10,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
 func TestEachBookingHasItsResponseAndSoHasItsAddress(t *testing.T) {
 	t.Parallel()
 	s := permanentErrors()
-	draw := func(seed uint64) Plan {
+	draw := func(seed uint64) runner.Plan {
 		p := mustPlan(t, seed, s.Name, s.Load)
-		s.Adjust(&p, rng(seed, s.Name, "adjust"))
+		s.Adjust(&p, runner.NewRand(seed, s.Name, "adjust"))
 		return p
 	}
 	plan := draw(7)
@@ -186,5 +187,27 @@ func TestPermanentErrorsAreEvaluatedMailByMail(t *testing.T) {
 			require.Equal(t, c.verdict, got, "%v", texts)
 			require.Contains(t, strings.Join(texts, "\n"), c.says)
 		})
+	}
+}
+
+func TestAFurtherClaimOfAPermanentErrorFailsOnlyOnAQuietMachine(t *testing.T) {
+	for stall, want := range map[float64]verify.Verdict{0: verify.Fail, 4.1: verify.Invalid} {
+		var lives []life
+		for _, f := range responses() {
+			l := rightLife(f)
+			l.moves = append([]string{"SENDING", "FAILED"}, l.moves...)
+			lives = append(lives, l)
+		}
+		h := evidenceOf(1, lives...)
+		h.Meta.Params = map[string]string{evidence.ParamMeasuresStalls: "true"}
+		h.End = max(h.End, int64(time.Minute))
+		h.Machine = []evidence.Machine{{At: h.End, Seconds: 6.1, Cores: 2, Stall: stall}}
+		for _, check := range []string{deadAtOnce, stillTried} {
+			found := runChecks(h, &runner.Findings{}, check)
+			require.NotEmpty(t, found, check)
+			for _, f := range found {
+				require.Equal(t, want, f.Verdict, f.Text)
+			}
+		}
 	}
 }

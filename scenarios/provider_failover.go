@@ -10,6 +10,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
+	"mailproof/harness/runner"
 	"mailproof/loadgen"
 )
 
@@ -25,37 +26,37 @@ const (
 
 // providerFailover leaves unresolved attempts at both providers. The leases of the first kill expire while
 // the primary is down, and those of the later kills when it is back: each time the other provider is in use.
-func providerFailover(variants ...Variant) Scenario {
+func providerFailover(variants ...runner.Variant) runner.Scenario {
 	const kills = 4
-	s := Scenario{
+	s := runner.Scenario{
 		Name:   "provider-failover",
 		Title:  "the primary provider loses replies, goes down and returns, while notifyd is killed",
 		Proves: []string{"OB-01", "OB-04", "OB-07"}, Variants: variants,
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: kills + 1},
-		Checks:     append(everyEmail(), failsOverAndReturns, reportsAreRecorded),
-		System:     fast(),
-		Load:       Load{Baseline: 20, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
+		Checks:     append(runner.EveryEmail(), failsOverAndReturns, runner.ReportsAreRecorded),
+		System:     runner.FastSystem(),
+		Load:       runner.Load{Baseline: 20, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
 		Expect:     40 * time.Second,
 		FaultNames: []string{faultProviderFails, "killed-after-storing", "killed-before-storing", "mail-service-killed"},
 		Faults:     failoverFaults,
 	}
 	s.System.Backup = true
 	s.System.Env = map[string]string{}
-	Schedule{Reconcile: ByLog}.reconciled(&s)
+	runner.Schedule{Reconcile: runner.ByLog}.AddReconciliation(&s)
 	return s
 }
 
-func failoverFaults(env *Env) []faults.Fault {
+func failoverFaults(env *runner.Env) []faults.Fault {
 	p, primary := faults.Params{ID: faultProviderFails, Lasts: 10 * time.Second, Wait: returnLimit}, env.Mail.(*smtp.Server)
 	awaitPrimary := func(ctx context.Context) error {
 		enough, end := primary.Totals().Stored+30, time.Now().Add(returnLimit)
 		return infra.Until(ctx, recoveryPoll, func() (bool, error) { return primary.Totals().Stored >= enough || time.Now().After(end), nil })
 	}
-	atPrimary := faults.Sequence(evidence.Now, awaitPrimary, env.outage("killed-after-storing", p), env.outage(faultProviderFails, p))
+	atPrimary := faults.Sequence(evidence.Now, awaitPrimary, env.Outage("killed-after-storing", p), env.Outage(faultProviderFails, p))
 	atBackup, gap := *env, drawGap(env.Rand("kills"), 0, time.Second)
-	atBackup.Mail = env.backup
+	atBackup.Mail = env.Backup
 	kill := func(name string, after time.Duration) faults.Outage {
-		o := atBackup.outage(name, p)
+		o := atBackup.Outage(name, p)
 		o.Prepare = faults.For(after + gap())
 		return o
 	}
@@ -64,19 +65,19 @@ func failoverFaults(env *Env) []faults.Fault {
 }
 
 // failoverTime sends single emails under the default timeouts, so that no other email finds the outage for them.
-func failoverTime(name, title, fault string, limit time.Duration) Scenario {
-	s := Scenario{
-		Name: name, Title: title, Variants: []Variant{atMostOnce()}, Proves: []string{"M6-01"},
-		Minimums: evidence.Minimums{Confirmed: 7}, Checks: append(everyEmail(), failsOverInTime),
-		System: fast(), Load: Load{Baseline: 3, Bookings: 4, PerSecond: 5}, Expect: limit + 20*time.Second, Waits: true,
-		Adjust: func(p *Plan, _ *rand.Rand) {
+func failoverTime(name, title, fault string, limit time.Duration) runner.Scenario {
+	s := runner.Scenario{
+		Name: name, Title: title, Variants: []runner.Variant{runner.AtMostOnce()}, Proves: []string{"M6-01"},
+		Minimums: evidence.Minimums{Confirmed: 7}, Checks: append(runner.EveryEmail(), failsOverInTime),
+		System: runner.FastSystem(), Load: runner.Load{Baseline: 3, Bookings: 4, PerSecond: 5}, Expect: limit + 20*time.Second, Waits: true,
+		Adjust: func(p *runner.Plan, _ *rand.Rand) {
 			for i := range p.DuringFaults {
-				p.DuringFaults[i].At = Duration(time.Duration(1+2*i)*time.Second + time.Duration(min(i, 1))*limit)
+				p.DuringFaults[i].At = runner.Duration(time.Duration(1+2*i)*time.Second + time.Duration(min(i, 1))*limit)
 			}
 		},
-		FaultNames: []string{fault}, FaultsOf: func(Variant) []string { return []string{fault} },
-		Faults: func(env *Env) []faults.Fault {
-			return faults.Sequence(evidence.Now, nil, env.outage(fault, faults.Params{ID: fault, Lasts: limit + 8*time.Second + failoverLimit}))
+		FaultNames: []string{fault}, FaultsOf: func(runner.Variant) []string { return []string{fault} },
+		Faults: func(env *runner.Env) []faults.Fault {
+			return faults.Sequence(evidence.Now, nil, env.Outage(fault, faults.Params{ID: fault, Lasts: limit + 8*time.Second + failoverLimit}))
 		},
 	}
 	s.System.Backup, s.System.SendDeadline, s.System.Lease, s.System.SweepGrace = true, 30*time.Second, 45*time.Second, 5*time.Minute

@@ -9,6 +9,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 const (
@@ -24,9 +25,9 @@ const (
 
 // providerLimits returns the scenarios in which the system, with its default settings, meets a limit
 // of its provider. Tickets need a third of what the limit allows, and marketing wants more than all of it.
-func providerLimits() []Scenario {
-	full := underProviderLimit("", "Amazon SES accepts 14 emails a second, and 50,000 marketing emails wait", faults.ProviderRate, floodMails+limitedCampaign)
-	full.Checks, full.waiting = append(full.Checks, "backlog-present"), floodMails
+func providerLimits() []runner.Scenario {
+	full := underProviderLimit("", "Amazon SES accepts 14 emails a second, and 50,000 marketing emails wait", faults.ProviderRate, runner.FloodMails+limitedCampaign)
+	full.Checks, full.MarketingWaiting = append(full.Checks, "backlog-present"), runner.FloodMails
 	full.Expect, full.Alone = 100*time.Second, true
 
 	short := underProviderLimit("-short", "Amazon SES accepts 14 emails a second, and 2,000 marketing emails wait", faults.ProviderRate, limitedCampaign)
@@ -36,30 +37,30 @@ func providerLimits() []Scenario {
 	three.System.MailServices = 3
 
 	resend := underProviderLimit("-resend", "Resend accepts 5 requests a second", faults.ProviderRequests, limitedCampaign)
-	resend.Variants, resend.Expect = []Variant{idempotentHTTP()}, 80*time.Second
+	resend.Variants, resend.Expect = []runner.Variant{runner.IdempotentHTTP()}, 80*time.Second
 
 	parallel := underProviderLimit("-parallel", "Office 365 accepts three emails at a time", faults.ProviderParallel, limitedCampaign)
 	parallel.System.ServiceTime = connectionTime
 
-	return []Scenario{
+	return []runner.Scenario{
 		full, short, three, resend, parallel, connectionsLimited(), quotaUsedUp(),
 		connectionBurst("silence", "greets no other"), connectionBurst("reset", "resets the others"),
 	}
 }
 
-func underProviderLimit(suffix, title, limit string, campaign int) Scenario {
-	return Scenario{
+func underProviderLimit(suffix, title, limit string, campaign int) runner.Scenario {
+	return runner.Scenario{
 		Name:       limitsName + suffix,
 		Title:      title,
 		Proves:     []string{"AC6", "OB-10", "OB-11"},
-		Variants:   []Variant{atLeastOnce()},
+		Variants:   []runner.Variant{runner.AtLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: floodSamples + 10, Faults: 2},
-		Checks:     append(everyEmail(), "stop-is-honoured", limitCostsNothing, ticketsUnderLimit, marketingGetsTheRest),
-		System:     notifydDefaults(),
-		Load:       Load{Baseline: 5, Bookings: 2000, PerSecond: allowedRates[limit] / 3, UntilFaultsEnd: true},
-		FaultNames: []string{limit, faultFlood},
-		Faults: func(env *Env) []faults.Fault {
-			return []faults.Fault{faults.ProviderLimit(limit, env.Mail), newFlooding(env, campaign, underLimit)}
+		Checks:     append(runner.EveryEmail(), "stop-is-honoured", limitCostsNothing, ticketsUnderLimit, marketingGetsTheRest),
+		System:     runner.NotifydDefaults(),
+		Load:       runner.Load{Baseline: 5, Bookings: 2000, PerSecond: allowedRates[limit] / 3, UntilFaultsEnd: true},
+		FaultNames: []string{limit, runner.FaultFlood},
+		Faults: func(env *runner.Env) []faults.Fault {
+			return []faults.Fault{faults.ProviderLimit(limit, env.Mail), runner.NewFlooding(env, campaign, underLimit)}
 		},
 		Quiesce: 4 * time.Minute,
 		Expect:  40 * time.Second,
@@ -67,52 +68,52 @@ func underProviderLimit(suffix, title, limit string, campaign int) Scenario {
 }
 
 // connectionsLimited lets marketing open its connections before the first ticket.
-func connectionsLimited() Scenario {
+func connectionsLimited() runner.Scenario {
 	s := underProviderLimit("-connections", "the mail server grants three connections, and marketing comes first", faults.ProviderConnections, limitedCampaign)
 	s.System.ServiceTime, s.Load.Baseline = connectionTime, 0
-	s.Faults = func(env *Env) []faults.Fault {
-		campaign := newFlooding(env, limitedCampaign, underLimit)
-		campaign.first = true
+	s.Faults = func(env *runner.Env) []faults.Fault {
+		campaign := runner.NewFlooding(env, limitedCampaign, underLimit)
+		campaign.SubmitsFirst = true
 		return []faults.Fault{faults.ProviderLimit(faults.ProviderConnections, env.Mail), campaign}
 	}
 	return s
 }
 
 // quotaUsedUp does not stop its campaign: every email must arrive after the quota has returned.
-func quotaUsedUp() Scenario {
+func quotaUsedUp() runner.Scenario {
 	s := underProviderLimit("-quota", "Gmail's daily quota is used up, and returns", faults.ProviderQuota, 0)
-	s.Checks = append(everyEmail(), limitCostsNothing, quotaReturns)
-	s.Load = Load{Baseline: 5, Bookings: 120, PerSecond: 5}
-	s.Faults = func(env *Env) []faults.Fault {
-		quota := env.outage(faults.ProviderQuota, faults.Params{Lasts: quotaGone})
-		return append(faults.Sequence(evidence.Now, nil, quota), wholeCampaign{newFlooding(env, 500, 0)})
+	s.Checks = append(runner.EveryEmail(), limitCostsNothing, quotaReturns)
+	s.Load = runner.Load{Baseline: 5, Bookings: 120, PerSecond: 5}
+	s.Faults = func(env *runner.Env) []faults.Fault {
+		quota := env.Outage(faults.ProviderQuota, faults.Params{Lasts: quotaGone})
+		return append(faults.Sequence(evidence.Now, nil, quota), wholeCampaign{runner.NewFlooding(env, 500, 0)})
 	}
 	return s
 }
 
 // wholeCampaign is a campaign that nobody stops.
-type wholeCampaign struct{ *flooding }
+type wholeCampaign struct{ *runner.Flooding }
 
 func (c wholeCampaign) Remove(ctx context.Context) error {
-	defer c.doneReading()
+	defer c.DoneReading()
 	return c.Task.Remove(ctx)
 }
 
 // ordersLimited is for monolithd, which has no marketing: a burst of orders meets the limit.
-func ordersLimited() Scenario {
+func ordersLimited() runner.Scenario {
 	const before, burst = 20, 2 * faults.SESRate
 	s := underProviderLimit("", "monolithd: Amazon SES accepts 14 emails a second, and twice as many orders arrive at once", faults.ProviderRate, 0)
-	s.Name, s.System = monolithPrefix+s.Name, monolithdDefaults()
-	s.Checks = append(everyEmail(), limitCostsNothing, ticketsUnderLimit)
+	s.Name, s.System = monolithPrefix+s.Name, runner.MonolithdDefaults()
+	s.Checks = append(runner.EveryEmail(), limitCostsNothing, ticketsUnderLimit)
 	s.Load.Bookings, s.Load.UntilFaultsEnd = floodSamples+burst, false
-	s.Adjust = func(p *Plan, _ *rand.Rand) {
+	s.Adjust = func(p *runner.Plan, _ *rand.Rand) {
 		for i := range burst {
 			p.DuringFaults[floodSamples+i].At = p.DuringFaults[before].At
 		}
-		slices.SortStableFunc(p.DuringFaults, func(a, b Booking) int { return cmp.Compare(a.At, b.At) })
+		slices.SortStableFunc(p.DuringFaults, func(a, b runner.Booking) int { return cmp.Compare(a.At, b.At) })
 	}
 	s.FaultNames, s.Minimums.Faults, s.FaultsUntilSettled = []string{faults.ProviderRate}, 1, true
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		return []faults.Fault{faults.ProviderLimit(faults.ProviderRate, env.Mail)}
 	}
 	return s

@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -80,9 +81,9 @@ func TestARunUnderALimitIsEvaluatedByWhatTheMailServerSaw(t *testing.T) {
 func TestTheReportGetsTheP95ThatHasTheLimit(t *testing.T) {
 	t.Parallel()
 	run := limitedRun{limit: faults.ProviderRate, refused: 5, ticket: time.Second, marketing: 200, status: "FAILED", attempts: "0", alerts: 1}
-	var runner runnerFindings
-	require.Empty(t, runChecks(run.history(), &runner, ticketsUnderLimit))
-	require.NotNil(t, runner.p95)
-	require.Equal(t, "under the provider's limit", runner.p95.Only)
-	require.EqualValues(t, 5000, runner.p95.Limit)
+	var findings runner.Findings
+	require.Empty(t, runChecks(run.history(), &findings, ticketsUnderLimit))
+	require.NotNil(t, findings.P95)
+	require.Equal(t, "under the provider's limit", findings.P95.Only)
+	require.EqualValues(t, 5000, findings.P95.Limit)
 }

@@ -9,6 +9,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
+	"mailproof/harness/runner"
 )
 
 const (
@@ -23,13 +24,13 @@ const (
 // others work without it. Then it isolates the new leader from its peers. Nothing that was
 // confirmed may be lost, and the queue must survive both: a queue on one node does not
 // (TRAP-M6-5).
-func queueLeaderLost() Scenario {
+func queueLeaderLost() runner.Scenario {
 	s := infraScenario("queue-leader-lost", "the leader of the ticket queue is killed, then isolated",
 		faultLeaderKilled, faultLeaderCutOff)
 	s.Proves = []string{"T6.5", "M6-12", "TRAP-M6-5", "AC2"}
-	s.System.Env = withoutSweeper()
+	s.System.Env = runner.WithoutSweeper()
 	s.Checks = append(s.Checks, "outlives-leader")
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		return faultsInTurn(env, s.FaultNames, faults.Params{Until: func(ctx context.Context) error { return carriedOn(ctx, env) }})
 	}
 	return s
@@ -37,7 +38,7 @@ func queueLeaderLost() Scenario {
 
 // carriedOn returns when the system has delivered carriedMeanwhile more emails,
 // or after goneBound: whether it has is evaluated from the evidence.
-func carriedOn(ctx context.Context, env *Env) error {
+func carriedOn(ctx context.Context, env *runner.Env) error {
 	before, end := env.Stored(), time.Now().Add(goneBound)
 	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
 		return env.Stored() >= before+carriedMeanwhile || time.Now().After(end), nil

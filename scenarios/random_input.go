@@ -18,6 +18,7 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 )
 
@@ -36,23 +37,23 @@ const (
 // RandomInput makes random input from all sides for the length, default 3 minutes: requests, webhooks,
 // records on both topics, messages in every queue, and odd replies of the mail server. Beside it customers
 // book as usual, and each of them gets the email on time.
-func RandomInput(length time.Duration) Scenario {
+func RandomInput(length time.Duration) runner.Scenario {
 	length = cmp.Or(length, defaultInputTime)
-	system := fast()
+	system := runner.FastSystem()
 	system.ReconcileEvery = 3 * time.Second // else the mail API sends no webhooks
-	return Scenario{
+	return runner.Scenario{
 		Name:       "random-input",
 		Title:      fmt.Sprintf("random input from all sides for %s, alongside ordinary customers", length),
 		Proves:     []string{"A2-12"},
-		Variants:   []Variant{atLeastOnce(), idempotentHTTP()},
+		Variants:   []runner.Variant{runner.AtLeastOnce(), runner.IdempotentHTTP()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     append(everyEmail(), growthBound),
+		Checks:     append(runner.EveryEmail(), growthBound),
 		System:     system,
-		Load:       Load{Baseline: 20, Bookings: 400 + int(2*inputBookings*length.Seconds()), PerSecond: inputBookings, UntilFaultsEnd: true},
+		Load:       runner.Load{Baseline: 20, Bookings: 400 + int(2*inputBookings*length.Seconds()), PerSecond: inputBookings, UntilFaultsEnd: true},
 		FaultNames: []string{"random-input"},
-		Faults:     func(env *Env) []faults.Fault { return []faults.Fault{newRandomInputs(env, length)} },
+		Faults:     func(env *runner.Env) []faults.Fault { return []faults.Fault{newRandomInputs(env, length)} },
 		// Inputs that are answered late make the run longer.
-		FaultTimeout: 2*length + faultTimeout,
+		FaultTimeout: 2*length + runner.DefaultFaultTimeout,
 		OnDemand:     true,
 		Expect:       length + 30*time.Second,
 	}
@@ -60,7 +61,7 @@ func RandomInput(length time.Duration) Scenario {
 
 // open is a target whose topics, queues and HTTP endpoints can be reached.
 type open interface {
-	inner
+	runner.TopicTarget
 	Addr(process string) string
 	WebhookURL(process string) string
 	Counted(ctx context.Context, process, metric string) (float64, error)
@@ -69,13 +70,13 @@ type open interface {
 // randomInputs is the fault, and the measurement of what the services need meanwhile.
 type randomInputs struct {
 	*faults.Inputs
-	env     *Env
+	env     *runner.Env
 	target  open
 	r       *rand.Rand
 	samples map[string][]float64 // process and metric → values in order of time
 }
 
-func newRandomInputs(env *Env, length time.Duration) *randomInputs {
+func newRandomInputs(env *runner.Env, length time.Duration) *randomInputs {
 	i := &randomInputs{env: env, target: env.Target.(open), r: env.Rand("random input"), samples: map[string][]float64{}}
 	type inputKind struct {
 		name string
@@ -83,14 +84,14 @@ func newRandomInputs(env *Env, length time.Duration) *randomInputs {
 	}
 	inputKinds := []inputKind{
 		{"requests to bookingd", func(ctx context.Context) error { return i.request(ctx, i.url("bookingd-1", "/bookings")) }},
-		{"events", func(ctx context.Context) error { return i.record(ctx, i.target.Topic(), bookingEvent()) }},
+		{"events", func(ctx context.Context) error { return i.record(ctx, i.target.Topic(), runner.BookingEvent()) }},
 		{"messages", func(ctx context.Context) error {
-			return i.target.PublishMalformed(ctx, pick(i.r, malformedMessages(i.r)))
+			return i.target.PublishMalformed(ctx, pick(i.r, runner.MalformedMessages(i.r)))
 		}},
 		{"requests to notifyd", func(ctx context.Context) error {
 			return i.request(ctx, i.url("notifyd-1", pick(i.r, []string{"/admin/dlq", "/admin/mail", "/campaigns", "/metrics", "/readyz", "/healthz"})))
 		}},
-		{"mail events", func(ctx context.Context) error { return i.record(ctx, i.target.MailTopic(), mailEvent()) }},
+		{"mail events", func(ctx context.Context) error { return i.record(ctx, i.target.MailTopic(), runner.MailEvent()) }},
 		{"odd replies", i.oddReply},
 		{"half requests", i.halfRequest},
 	}
@@ -118,7 +119,7 @@ func (i *randomInputs) text() string {
 	case 0:
 		return pick(i.r, targets.UnusualTexts())
 	case 1:
-		return noise(i.r, 1<<i.r.IntN(14))
+		return runner.Noise(i.r, 1<<i.r.IntN(14))
 	case 2:
 		return string(rune(i.r.IntN(0x110000))) + "\x00\x1b[2J\r\n"
 	}
@@ -136,7 +137,7 @@ func (i *randomInputs) record(ctx context.Context, topic string, valid map[strin
 			valid[field] = i.text()
 		}
 	}
-	body := pick(i.r, malformedRecords(i.r, valid))
+	body := pick(i.r, runner.MalformedRecords(i.r, valid))
 	if len(body) > 0 && i.r.IntN(4) == 0 {
 		body = body[:i.r.IntN(len(body))]
 	}
@@ -152,7 +153,7 @@ func (i *randomInputs) request(ctx context.Context, to string) error {
 	if i.r.IntN(2) == 0 {
 		to += "/" + url.PathEscape(i.text()) + pick(i.r, []string{"", "/confirm", "/cancel", "/reopen", "/mails", "/replay"})
 	}
-	body := pick(i.r, append(malformedRecords(i.r, map[string]any{"id": i.text(), "recipient": i.text(), "key": i.text()}), i.text()))
+	body := pick(i.r, append(runner.MalformedRecords(i.r, map[string]any{"id": i.text(), "recipient": i.text(), "key": i.text()}), i.text()))
 	method := pick(i.r, []string{http.MethodPost, http.MethodPost, http.MethodGet, http.MethodDelete, http.MethodPut, "BREW"})
 	req, err := http.NewRequestWithContext(ctx, method, to, strings.NewReader(body))
 	if err != nil {
@@ -235,7 +236,7 @@ func (i *randomInputs) Witness(ctx context.Context) (faults.Witness, error) {
 		_, metric, _ := strings.Cut(name, " ")
 		first, last := slices.Min(samples[:third]), slices.Min(samples[len(samples)-third:])
 		if last > 1.5*first+grows[metric] {
-			i.env.findings.breach(growthBound, "", fmt.Sprintf("%s rose from %.0f to %.0f", name, first, last))
+			i.env.Findings.Breach(growthBound, "", fmt.Sprintf("%s rose from %.0f to %.0f", name, first, last))
 		}
 	}
 	return i.Inputs.Witness(ctx)
@@ -246,3 +247,5 @@ func checkGrowth(c *checking) {
 		c.looked(f.Count)
 	}
 }
+
+func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }

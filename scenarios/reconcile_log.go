@@ -4,17 +4,18 @@ import (
 	"fmt"
 	"time"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
 // reconcileLog is lost-reply under at-most-once, and the system can read the mail server's log. Each
 // email whose 250 was lost becomes UNKNOWN, is found in the log, and ends SENT, without a duplicate.
-func reconcileLog() Scenario {
+func reconcileLog() runner.Scenario {
 	s := lostReply()
 	s.Name = "reconcile-log"
 	s.Title = "the 250 is lost, and what became of the email is read in the server's log"
 	s.Proves = []string{"OB-07"}
-	s.Variants = []Variant{atMostOnce()}
+	s.Variants = []runner.Variant{runner.AtMostOnce()}
 	s.System.ReconcileEvery = 300 * time.Millisecond
 	s.Checks = append(s.Checks, "unknown-is-resolved")
 	return s
@@ -31,7 +32,7 @@ func checkReconciled(c *checking) {
 	c.looked(len(became))
 	for _, row := range c.Final.Rows {
 		if row.State != "sent" {
-			c.behindOrSlowed(unfinished(row.State) || row.State == "unknown", row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
+			c.behindOrSlowed(runner.IsUnfinished(row.State) || row.State == "unknown", row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
 		}
 	}
 	if len(became) == 0 {

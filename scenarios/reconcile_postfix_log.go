@@ -1,35 +1,39 @@
 package scenarios
 
-import "time"
+import (
+	"time"
+
+	"mailproof/harness/runner"
+)
 
 // reconcilePostfixLog has the kills, the lost replies and the log reader of [wholeFlood], with short timers and without the campaign.
-func reconcilePostfixLog() Scenario {
-	return Scenario{
+func reconcilePostfixLog() runner.Scenario {
+	return runner.Scenario{
 		Name:       "reconcile-postfix-log",
 		Title:      "replies are lost and processes are killed, and the reader of Postfix's log lets every email arrive exactly once",
 		Proves:     []string{"OB-07"},
-		Variants:   []Variant{atMostOnce()},
-		System:     fast(),
+		Variants:   []runner.Variant{runner.AtMostOnce()},
+		System:     runner.FastSystem(),
 		Drawn:      drawReconcilePostfixLog,
-		FaultNames: []string{faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring},
-		Checks:     append(everyEmail(), "cancel-is-honoured", "cancel-is-prompt", nothingStaysUnknown, exactlyOnce),
+		FaultNames: []string{runner.FaultReplyLost, runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring},
+		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt", runner.NothingStaysUnknown, runner.ExactlyOnce),
 		Expect:     50 * time.Second,
 	}
 }
 
-func drawReconcilePostfixLog(v Variant, seed uint64) *Schedule {
-	const second = Duration(time.Second)
-	return &Schedule{
+func drawReconcilePostfixLog(v runner.Variant, seed uint64) *runner.Schedule {
+	const second = runner.Duration(time.Second)
+	return &runner.Schedule{
 		Seed:      seed,
 		Variant:   v.Name(),
-		Reconcile: ByPostfixLog,
-		generated: &generatedCustomers{Count: 400, PerSecond: 16},
-		Faults: []Scheduled{
-			{Name: faultReplyLost, Share: 0.2, Lasts: 20 * second},
+		Reconcile: runner.ByPostfixLog,
+		Generated: &runner.GeneratedCustomers{Count: 400, PerSecond: 16},
+		Faults: []runner.Scheduled{
+			{Name: runner.FaultReplyLost, Share: 0.2, Lasts: 20 * second},
 			// The log has the Message-IDs of these two emails, which the mail server does not store.
-			{Name: faultKilledBeforeStoring, AtTicket: true, After: 2 * second},
-			{Name: faultKilledBeforeStoring, AtTicket: true, After: 6 * second},
-			{Name: faultKilledAfterStoring, AtTicket: true, After: 10 * second},
+			{Name: runner.FaultKilledBeforeStoring, AtTicket: true, After: 2 * second},
+			{Name: runner.FaultKilledBeforeStoring, AtTicket: true, After: 6 * second},
+			{Name: runner.FaultKilledAfterStoring, AtTicket: true, After: 10 * second},
 		},
 	}
 }

@@ -13,25 +13,26 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/internal/sleep"
 )
 
 // reconcileWebhook is lost-reply under at-most-once over an HTTP API. Each email whose reply was lost
 // becomes UNKNOWN. The provider's webhooks (half of them are lost) or its list of emails resolve it.
 // Some emails bounce, and the booking service must report that.
-func reconcileWebhook() Scenario {
+func reconcileWebhook() runner.Scenario {
 	s := reconcileLog()
 	s.Name = "reconcile-webhook"
 	s.Title = "the 200 is lost; webhooks (many are lost too) and the provider's list resolve the outcome"
 	s.Proves = []string{"OB-07", "A2-14"}
-	s.Variants = []Variant{atMostOnceHTTP()}
+	s.Variants = []runner.Variant{runner.AtMostOnceHTTP()}
 	// The interval is long, so that webhooks resolve some emails first.
 	s.System.ReconcileEvery = 3 * time.Second
 	s.FaultNames, s.FaultsOf = append(s.FaultsOf(s.Variants[0]), faultWebhooks), nil
 	s.Minimums.Faults = len(s.FaultNames)
-	s.Checks = append(s.Checks, bouncesAreReported, reportsAreRecorded)
+	s.Checks = append(s.Checks, runner.BouncesAreReported, runner.ReportsAreRecorded)
 	lose := s.Faults
-	s.Faults = func(env *Env) []faults.Fault { return append(lose(env), newHooking(env)) }
+	s.Faults = func(env *runner.Env) []faults.Fault { return append(lose(env), newHooking(env)) }
 	return s
 }
 
@@ -49,20 +50,20 @@ type hookServer interface {
 
 // counting is a target whose mail service counts what it did.
 type counting interface {
-	changer
+	runner.Changer
 	Counted(ctx context.Context, process, metric string) (float64, error)
 }
 
 // hooking loses, duplicates and forges webhooks, and lets some emails bounce.
 type hooking struct {
-	env    *Env
+	env    *runner.Env
 	server hookServer // nil: the mail server sends none
 	target counting   // nil: the target reports no status
-	back   []Booking
+	back   []runner.Booking
 	rules  []string
 }
 
-func newHooking(env *Env) *hooking {
+func newHooking(env *runner.Env) *hooking {
 	h := &hooking{env: env, back: env.Plan.DuringFaults[:min(returned, len(env.Plan.DuringFaults))]}
 	h.server, _ = env.Mail.(hookServer)
 	h.target, _ = env.Target.(counting)
@@ -167,7 +168,7 @@ func (h *hooking) lie(ctx context.Context) error {
 		}
 		_ = resp.Body.Close() // nothing of it is read
 		if resp.StatusCode != http.StatusUnauthorized {
-			h.env.findings.breach(bouncesAreReported, d.Key, "a webhook without any signature got "+resp.Status)
+			h.env.Findings.Breach(runner.BouncesAreReported, d.Key, "a webhook without any signature got "+resp.Status)
 		}
 	}
 	return nil
@@ -189,8 +190,8 @@ func (h *hooking) awaitReported(ctx context.Context) ([]string, error) {
 				break
 			}
 			if time.Now().After(deadline) {
-				h.env.Missed(missedLimit{
-					From: began, To: evidence.Now(), Invariant: bouncesAreReported, Key: keys[i],
+				h.env.Missed(runner.MissedLimit{
+					From: began, To: evidence.Now(), Invariant: runner.BouncesAreReported, Key: keys[i],
 					Text: fmt.Sprintf("it bounced, and %s later the booking service still reports %q", reportBound, status),
 				})
 				break

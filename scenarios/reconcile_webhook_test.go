@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
@@ -41,12 +42,12 @@ func TestABounceThatIsNeverReportedFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				var own runnerFindings
+				var own runner.Findings
 				began := time.Now()
 				who := teller{told: func() (string, error) { return c.told(time.Since(began)) }}
 				h := &hooking{
-					env: &Env{Target: who, Missed: own.miss}, target: who,
-					back: []Booking{{ID: "b1", Recipient: "a@x.test"}, {ID: "b2", Recipient: "b@x.test"}},
+					env: &runner.Env{Target: who, Missed: func(m runner.MissedLimit) { own.Missed = append(own.Missed, m) }}, target: who,
+					back: []runner.Booking{{ID: "b1", Recipient: "a@x.test"}, {ID: "b2", Recipient: "b@x.test"}},
 				}
 				keys, err := h.awaitReported(t.Context())
 				require.Equal(t, c.fails, err != nil)
@@ -56,7 +57,7 @@ func TestABounceThatIsNeverReportedFails(t *testing.T) {
 				}
 				require.Equal(t, []string{"ticket:b1", "ticket:b2"}, keys)
 				evidence := &evidence.History{Final: &evidence.Final{}, Faults: []evidence.Fault{{Name: faultWebhooks, Keys: keys}}}
-				for _, f := range own.withVerdicts(verify.NewEvidence(evidence, verify.DefaultColumns())) {
+				for _, f := range own.WithVerdicts(verify.NewEvidence(evidence, verify.DefaultColumns())) {
 					require.Equal(t, verify.Fail, f.Verdict)
 					require.Contains(t, f.Text, `still reports "sent"`)
 				}
@@ -77,7 +78,7 @@ func TestExactlyTheEmailsThatBouncedAreReported(t *testing.T) {
 			Rows:     []evidence.MailState{{Key: "ticket:b1"}, {Key: "ticket:b2"}, {Key: "ticket:b3"}},
 			Reported: map[string]string{"ticket:b1": "bounced", "ticket:b2": "bounced", "ticket:b3": "sent", "ticket:b4": "sent"},
 		},
-	}, nil, bouncesAreReported)
+	}, nil, runner.BouncesAreReported)
 	require.Len(t, found, 2)
 	require.Equal(t, "ticket:b2", found[0].Key)
 	require.Contains(t, found[1].Text, "ticket:b4 bounced")

@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/infra/kafka"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 )
 
@@ -53,23 +54,23 @@ var procedures = map[string]struct {
 }
 
 // recovery leaves out the general checks that rely on Postgres keeping its commits.
-func recovery() Scenario {
-	s := Scenario{
+func recovery() runner.Scenario {
+	s := runner.Scenario{
 		Name: recoveryName, Title: "a database is restored from a dump, or a broker loses its data, and an operator follows the manual",
 		Checks: []string{"recovery-as-promised", "reported-status-is-true", "quiesced", "no-unrequested-email", "content-and-recipient", "no-crash"},
-		System: fast(), Load: Load{Baseline: 5, PerSecond: 25}, Minimums: evidence.Minimums{Confirmed: 5}, Expect: 45 * time.Second,
-		FaultNames: []string{faultDataLost}, FaultsOf: func(Variant) []string { return []string{faultDataLost} },
+		System: runner.FastSystem(), Load: runner.Load{Baseline: 5, PerSecond: 25}, Minimums: evidence.Minimums{Confirmed: 5}, Expect: 45 * time.Second,
+		FaultNames: []string{faultDataLost}, FaultsOf: func(runner.Variant) []string { return []string{faultDataLost} },
 		NeedsProcesses: "it needs the pg_dump of the server's version",
-		Faults: func(env *Env) []faults.Fault {
+		Faults: func(env *runner.Env) []faults.Fault {
 			r := &recovering{
 				Env: env, pipeline: env.Target.(*targets.Pipeline),
-				postgresBin: setup.Locate().PostgresBin, extraCopy: procedures[env.Variant.procedure].extraCopy,
+				postgresBin: setup.Locate().PostgresBin, extraCopy: procedures[env.Variant.Procedure].extraCopy,
 			}
-			return faults.Sequence(evidence.Now, nil, faults.Outage{Title: faultDataLost, Target: env.Variant.procedure, Inject: r.run})
+			return faults.Sequence(evidence.Now, nil, faults.Outage{Title: faultDataLost, Target: env.Variant.Procedure, Inject: r.run})
 		},
 	}
 	for _, name := range slices.Sorted(maps.Keys(procedures)) {
-		s.Variants = append(s.Variants, Variant{Policy: atLeastOnce().Policy, procedure: name})
+		s.Variants = append(s.Variants, runner.Variant{Policy: runner.AtLeastOnce().Policy, Procedure: name})
 	}
 	// No ticket may use up its attempts while it waits, or be duplicated by a timeout.
 	s.System.MaxAttempts, s.System.RetryDelays = 100, slices.Repeat([]time.Duration{3 * time.Second}, 99)
@@ -97,7 +98,7 @@ func checkRecoveryAsPromised(c *checking) {
 
 // recovering is one run of a procedure. Its first error cancels ctx, and so ends the later steps.
 type recovering struct {
-	*Env
+	*runner.Env
 	pipeline             *targets.Pipeline
 	postgresBin          string
 	ctx                  context.Context
@@ -112,8 +113,8 @@ func (r *recovering) run(ctx context.Context) (faults.Witness, error) {
 		reject := script.Rule{ID: name, Match: script.Match{Recipient: name + ".*"}, Action: faults.RefuseRcpt(r.Mail).Rules[0].Action}
 		r.check(errorOf(r.Mail.AddRule(reject)))
 	}
-	campaign := newMarketing(r.Env, "offer", "old-sent.", groupSize)
-	r.check(errorOf(campaign.handOver(r.ctx, time.Time{})))
+	campaign := runner.NewMarketing(r.Env, "offer", "old-sent.", groupSize)
+	r.check(errorOf(campaign.HandOver(r.ctx, time.Time{})))
 	r.play(beforeBackup)
 	r.stop("notifyd-1") // so that no row of the dump is SENDING, which a cancellation would leave UNKNOWN
 	for _, db := range r.Target.Databases() {
@@ -121,9 +122,9 @@ func (r *recovering) run(ctx context.Context) (faults.Witness, error) {
 	}
 	r.check(r.Sender().Restart(r.ctx))
 	r.play(afterBackup)
-	r.await("the campaign is sent", func() (bool, error) { return campaign.delivered() == groupSize, nil })
+	r.await("the campaign is sent", func() (bool, error) { return campaign.Delivered() == groupSize, nil })
 	r.check(errorOf(r.Target.Pending(r.ctx))) // the target notes which events have arrived, before their rows are lost
-	lost := procedures[r.Variant.procedure].run(r)
+	lost := procedures[r.Variant.Procedure].run(r)
 	r.play(afterRecovery)
 	return faults.Witness{Text: fmt.Sprintf("%d rows, messages or unread events were lost", lost), Count: lost, Keys: r.extraKeys}, context.Cause(r.ctx)
 }
@@ -265,7 +266,7 @@ func (r *recovering) pending(booking string) bool {
 }
 
 func (r *recovering) request(o evidence.Op) {
-	r.check(r.customer().operate(r.ctx, o, func(ctx context.Context, o *evidence.Op) { r.pipeline.Request(ctx, o, targets.Way{}) }))
+	r.check(r.Customer().Operate(r.ctx, o, func(ctx context.Context, o *evidence.Op) { r.pipeline.Request(ctx, o, targets.Way{}) }))
 }
 
 func (r *recovering) stop(process string) {
@@ -296,7 +297,7 @@ func (r *recovering) awaitKafka(what string, done func() (bool, error)) { r.chec
 func (r *recovering) poll(what string, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(r.ctx, stepBound)
 	defer cancel()
-	if err := infra.Until(ctx, pollEvery, done); err != nil {
+	if err := infra.Until(ctx, runner.PollEvery, done); err != nil {
 		return fmt.Errorf("waiting until %s: %w", what, err)
 	}
 	return nil

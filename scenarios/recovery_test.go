@@ -8,7 +8,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/infra"
 	"mailproof/harness/verify"
 )
 
@@ -78,18 +77,4 @@ func TestRecoveryNamesGroupsThatExist(t *testing.T) {
 			require.Contains(t, customerGroups, group, name)
 		}
 	}
-}
-
-type containerLauncher struct{ Launcher }
-
-func (containerLauncher) Versions() infra.Versions { return infra.Versions{Provider: "containers"} }
-
-func TestRecoveryIsSkippedInContainers(t *testing.T) {
-	t.Parallel()
-	x := &variantRun{scenario: recovery(), runner: &Runner{Launcher: containerLauncher{}}}
-	why := x.unavailable(t.Context())
-	require.ErrorContains(t, why, "pg_dump")
-	result := skipped(why)
-	result.Name = recoveryName
-	require.True(t, NewEvaluator().wasSkipped(result, t.TempDir()+"/none"))
 }

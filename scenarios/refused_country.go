@@ -9,6 +9,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 )
 
 const (
@@ -19,22 +20,22 @@ const (
 
 // refusedCountry lets Twilio refuse the sender for the first SMS, which all go to one country. The SMS to another
 // country stay fast.
-func refusedCountry() Scenario {
-	s := Scenario{
+func refusedCountry() runner.Scenario {
+	s := runner.Scenario{
 		Name:     "refused-country",
 		Title:    "the SMS provider refuses the sender for one country",
 		Proves:   []string{"AC6"},
-		Variants: []Variant{atMostOnce()},
+		Variants: []runner.Variant{runner.AtMostOnce()},
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:   append(everyEmail(), smsTakePart),
-		System:   fast(),
-		Load:     Load{Baseline: 10, Bookings: 300, PerSecond: 16},
-		Adjust: func(p *Plan, _ *rand.Rand) {
+		Checks:   append(runner.EveryEmail(), smsTakePart),
+		System:   runner.FastSystem(),
+		Load:     runner.Load{Baseline: 10, Bookings: 300, PerSecond: 16},
+		Adjust: func(p *runner.Plan, _ *rand.Rand) {
 			for i := range p.DuringFaults {
 				if i < refusedNumbers {
 					p.DuringFaults[i].Phone = fmt.Sprintf("%s%02d", refusedPrefix, i)
 				} else if i%8 == 0 {
-					p.DuringFaults[i].Phone = phoneNumber(acceptedNumber, i)
+					p.DuringFaults[i].Phone = runner.PhoneNumber(acceptedNumber, i)
 				}
 			}
 		},
@@ -43,11 +44,11 @@ func refusedCountry() Scenario {
 	}
 	s.System.SMS = true
 	// An SMS that is refused while others pass loses its attempts.
-	s.Undelivered = func(Variant, Plan) int { return refusedNumbers }
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Undelivered = func(runner.Variant, runner.Plan) int { return refusedNumbers }
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		const numbers = refusedPrefix + "*"
 		rule := script.On(providers.StageRequest, script.Reply).Error("21212").To(numbers).ID(faultSenderRefused).Rule()
-		fault := faults.SMSRules(faultSenderRefused, env.sms, []script.Rule{rule})
+		fault := faults.SMSRules(faultSenderRefused, env.SMS, []script.Rule{rule})
 		fault.Only = []string{numbers}
 		return []faults.Fault{fault}
 	}

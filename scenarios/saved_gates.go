@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
@@ -105,9 +106,9 @@ func timesInjected(s summary.Scenario, fault string) (n int) {
 func formerCombined() Criterion {
 	return Criterion{
 		ID: combinedID, Text: "kills, lost replies and cancellations that arrive before their confirmation, behind 50k marketing emails: nothing lost, nothing twice",
-		Scenario: floodName, variants: policies(Scenario{Variants: floodFaultVariants()}),
+		Scenario: floodName, variants: policies(runner.Scenario{Variants: floodFaultVariants()}),
 		By: []string{
-			"nothing-lost", "duplicates-explained", "cancel-is-honoured", "backlog-present", faultsMeetFlood, untouchedStayFast, ticketsGoFirst,
+			"nothing-lost", "duplicates-explained", "cancel-is-honoured", "backlog-present", runner.FaultsMeetFlood, runner.UntouchedStayFast, runner.TicketsGoFirst,
 		},
 		Figure: results.combined,
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -17,7 +18,7 @@ const (
 
 // shutdown stops the services with SIGTERM while they send. They finish the emails that are being sent,
 // so a shutdown loses nothing and costs no attempt. Only a second signal is a crash.
-func shutdown() Scenario {
+func shutdown() runner.Scenario {
 	s := infraScenario("shutdown", "the services get SIGTERM while they send emails; then again, with a second signal that stops them immediately",
 		faultDrained, "terminated-in-stall", "terminated-twice", "bookingd-terminated")
 	s.Proves = []string{"M6-10", "A2-03"}

@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
 )
@@ -31,14 +32,14 @@ const (
 // smtpBounces lets the mail server accept tickets and return them a second later, while the mail service
 // and its database fail. When the system has acknowledged every report, a campaign goes to all customers,
 // and an operator sends some of the returned tickets again.
-func smtpBounces() Scenario {
+func smtpBounces() runner.Scenario {
 	outages := []string{"postgres-connections-reset", "mail-service-killed", "postgres-killed"}
 	s := infraScenario("smtp-bounces", "accepted emails bounce while notifyd and Postgres are killed; a campaign follows",
 		append([]string{faultSMTPBounces, campaignAfterBounces, bouncedSentAgain}, outages...)...)
 	s.Proves = []string{"A2-14"}
-	s.Checks = append(everyEmail(), bouncesAreReported, reportsAreRecorded, bouncesSuppress, "commands-are-true")
-	s.System.Proxies, s.System.bounceEmails = true, true
-	s.Adjust = func(p *Plan, _ *rand.Rand) {
+	s.Checks = append(runner.EveryEmail(), runner.BouncesAreReported, runner.ReportsAreRecorded, bouncesSuppress, "commands-are-true")
+	s.System.Proxies, s.System.BounceEmails = true, true
+	s.Adjust = func(p *runner.Plan, _ *rand.Rand) {
 		kinds := []string{unknownUser, fullMailbox, blockedByPolicy, complainer}
 		for i := range p.DuringFaults {
 			if i%6 < len(kinds) {
@@ -46,16 +47,16 @@ func smtpBounces() Scenario {
 			}
 		}
 	}
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		rules := &faults.MailRules{Title: faultSMTPBounces, Server: env.Mail, Rules: bounceRules()}
 		var steps []faults.Outage
 		for _, name := range outages {
-			steps = append(steps, env.outage(name, usual))
+			steps = append(steps, env.Outage(name, usual))
 		}
 		steps = append(steps, faults.Outage{
 			Title: campaignAfterBounces, Target: "mail service",
 			Inject: func(ctx context.Context) (faults.Witness, error) { return submitAfterBounces(ctx, env, rules) },
-		}, env.outage(bouncedSentAgain, usual))
+		}, env.Outage(bouncedSentAgain, usual))
 		settle := func(ctx context.Context) error {
 			err := awaitRecovery(ctx, env)
 			sleep.For(ctx, 2*time.Second) // so that bounces are on their way when the next outage begins
@@ -81,11 +82,11 @@ func bounceRules() []smtp.Rule {
 }
 
 // submitAfterBounces ends the rules, and writes to everybody whose ticket was stored until then.
-func submitAfterBounces(ctx context.Context, env *Env, rules *faults.MailRules) (faults.Witness, error) {
-	campaign := newMarketing(env, campaignAfterBounces, "", 0)
+func submitAfterBounces(ctx context.Context, env *runner.Env, rules *faults.MailRules) (faults.Witness, error) {
+	campaign := runner.NewMarketing(env, campaignAfterBounces, "", 0)
 	for _, a := range env.Mail.Ledger() {
-		if a.Stored && !a.Open() && strings.HasSuffix(a.Recipient, "@customers.test") && !slices.Contains(campaign.recipients, a.Recipient) {
-			campaign.add(a.Recipient)
+		if a.Stored && !a.Open() && strings.HasSuffix(a.Recipient, "@customers.test") && !slices.Contains(campaign.Recipients, a.Recipient) {
+			campaign.Add(a.Recipient)
 		}
 	}
 	if err := rules.Remove(ctx); err != nil {
@@ -94,19 +95,19 @@ func submitAfterBounces(ctx context.Context, env *Env, rules *faults.MailRules) 
 	if err := awaitBounces(ctx, env); err != nil {
 		return faults.Witness{}, fmt.Errorf("waiting until the system has acknowledged all bounces: %w", err)
 	}
-	_, err := campaign.handOver(ctx, time.Time{})
-	n := len(campaign.recipients)
+	_, err := campaign.HandOver(ctx, time.Time{})
+	n := len(campaign.Recipients)
 	return faults.Witness{Text: fmt.Sprintf("a campaign for %d customers followed the last bounce", n), Count: n}, err
 }
 
-func awaitBounces(ctx context.Context, env *Env) error {
+func awaitBounces(ctx context.Context, env *runner.Env) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryBound)
 	defer cancel()
 	wait := overdue.Begin(overdue.Response)
 	err := infra.Until(ctx, recoveryPoll, func() (bool, error) {
 		var server struct{ Waiting int }
-		err := callAPI(http.MethodGet, env.Mail.(*smtp.Server).URL()+"/bounces", nil, &server)
-		return server.Waiting == 0 && env.webhooks.Open() == 0, err
+		err := runner.CallAPI(http.MethodGet, env.Mail.(*smtp.Server).URL()+"/bounces", nil, &server)
+		return server.Waiting == 0 && env.Webhooks.Open() == 0, err
 	})
 	if err != nil && ctx.Err() != nil {
 		return wait.Ended(ctx, fmt.Errorf("the system has not accepted every bounce: %w", err))

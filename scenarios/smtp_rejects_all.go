@@ -10,30 +10,31 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
 // smtpRejectsAll is T6.3: 451 at RCPT for every email. Each is tried exactly N times at the configured
 // delays, then it is DEAD with a dead letter and an alert (AC4). Meanwhile the service is nearly idle
 // (AC8).
-func smtpRejectsAll(d Draw) Scenario {
-	s := Scenario{
+func smtpRejectsAll(d Draw) runner.Scenario {
+	s := runner.Scenario{
 		Name:               "smtp-rejects-all",
 		Title:              "the mail server rejects every email",
 		Proves:             []string{"AC4", "AC8", "M6-04", "M6-10", "M6-15"},
-		Variants:           []Variant{atLeastOnce()},
+		Variants:           []runner.Variant{runner.AtLeastOnce()},
 		Minimums:           evidence.Minimums{Confirmed: 300, Faults: 1},
-		Undelivered:        func(_ Variant, p Plan) int { return len(p.Baseline) + len(p.DuringFaults) },
-		Checks:             append(everyEmail(), "exact-attempts", noHotLoop),
+		Undelivered:        func(_ runner.Variant, p runner.Plan) int { return len(p.Baseline) + len(p.DuringFaults) },
+		Checks:             append(runner.EveryEmail(), "exact-attempts", noHotLoop),
 		System:             fastRetries(),
 		Quiesce:            fastRetriesQuiesce,
-		Load:               Load{Bookings: 320, PerSecond: 40},
+		Load:               runner.Load{Bookings: 320, PerSecond: 40},
 		Adjust:             spreadOverDomains,
 		Expect:             45 * time.Second,
 		FaultsUntilSettled: true,
 		MeasureCPU:         true,
 		FaultNames:         []string{"refuse-rcpt"},
-		Faults: func(env *Env) []faults.Fault {
+		Faults: func(env *runner.Env) []faults.Fault {
 			return []faults.Fault{faults.RefuseRcpt(env.Mail)}
 		},
 	}
@@ -44,8 +45,8 @@ func smtpRejectsAll(d Draw) Scenario {
 	return s
 }
 
-func spreadOverDomains(p *Plan, _ *rand.Rand) {
-	for _, bookings := range [][]Booking{p.Baseline, p.DuringFaults} {
+func spreadOverDomains(p *runner.Plan, _ *rand.Rand) {
+	for _, bookings := range [][]runner.Booking{p.Baseline, p.DuringFaults} {
 		for i, b := range bookings {
 			local, _, _ := strings.Cut(b.Recipient, "@")
 			bookings[i].Recipient = local + "@" + oneOfManyDomains(i)
@@ -85,7 +86,7 @@ func checkExactAttempts(c *checking) {
 
 const (
 	noHotLoop = "no-hot-loop"
-	downCPU   = mailService + " CPU, server down"
+	downCPU   = runner.MailService + " CPU, server down"
 )
 
 func checkHotLoop(c *checking) {

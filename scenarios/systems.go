@@ -1,13 +1,17 @@
 package scenarios
 
-import "time"
+import (
+	"time"
+
+	"mailproof/harness/runner"
+)
 
 // fastRetries is fast with notifyd's default deadline and lease, so that a slow send on full cores
 // does not fail. It is for a scenario that waits for neither. Its Quiesce must be at least
 // fastRetriesQuiesce.
-func fastRetries() System {
-	defaults := notifydDefaults()
-	s := fast()
+func fastRetries() runner.System {
+	defaults := runner.NotifydDefaults()
+	s := runner.FastSystem()
 	graceInDeadlines := s.SweepGrace / s.SendDeadline // this keeps the prefetch
 	s.SendDeadline = defaults.SendDeadline
 	s.Lease = defaults.Lease

@@ -11,6 +11,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 )
 
@@ -25,14 +26,14 @@ const (
 // upgrade starts the services of an earlier release, two processes of each, and waits until they have emails in every
 // state. Those of the last release are then replaced one at a time, and rolled back once. Those of an older release are
 // all stopped before today's start. Either way, an old mail service is killed, so today's must finish its claims.
-func upgrade() Scenario {
+func upgrade() runner.Scenario {
 	rolling := []string{
 		faultEveryState, faultMigrated, "notifyd-replaced", "bookingd-replaced", faultKilledAndReplaced, "last-bookingd-replaced",
 		faultOldDeadLetter, "notifyd-rolled-back", "bookingd-rolled-back",
 	}
 	s := infraScenario("upgrade", "the services of an earlier release are replaced, with emails in every state",
 		append(slices.Clone(rolling), faultAllReplaced)...)
-	s.FaultsOf = func(v Variant) []string {
+	s.FaultsOf = func(v runner.Variant) []string {
 		if v.Release == targets.LastRelease() {
 			return rolling
 		}
@@ -41,24 +42,24 @@ func upgrade() Scenario {
 	s.Exclusive = false // the services are the variant's own
 	s.Variants = nil
 	for _, release := range targets.Releases() {
-		for _, v := range []Variant{atLeastOnce(), atMostOnce(), idempotentHTTP()} {
+		for _, v := range []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce(), runner.IdempotentHTTP()} {
 			v.Release = release
 			s.Variants = append(s.Variants, v)
 		}
 	}
-	s.Unavailable = func(ctx context.Context, v Variant) error { return targets.CheckRelease(ctx, v.Release) }
-	s.Checks = append(everyEmail(), "faults-under-load", "readiness-follows-outage", "expiry-is-honoured", "cancel-is-honoured")
+	s.Unavailable = func(ctx context.Context, v runner.Variant) error { return targets.CheckRelease(ctx, v.Release) }
+	s.Checks = append(runner.EveryEmail(), "faults-under-load", "readiness-follows-outage", "expiry-is-honoured", "cancel-is-honoured")
 	s.System.MailServices, s.System.BookingServices = 2, 2
 	// Sessions are held until the process is killed.
 	s.System.SendDeadline, s.System.Lease, s.System.SweepGrace = 6*time.Second, 13*time.Second, 30*time.Second
 	s.System.DLQSyncEvery = time.Second
 	s.Load.PerSecond = 15
-	s.Adjust = func(p *Plan, r *rand.Rand) {
+	s.Adjust = func(p *runner.Plan, r *rand.Rand) {
 		withoutOldDefects(p.Baseline, r)
 		withoutOldDefects(p.DuringFaults, r)
 		inEveryState(p)
 	}
-	s.Faults = func(env *Env) []faults.Fault {
+	s.Faults = func(env *runner.Env) []faults.Fault {
 		target, ok := env.Target.(upgradable)
 		if !ok {
 			return impossibleFaults(env, s.FaultsOf(env.Variant), "the target has no earlier release")
@@ -70,17 +71,17 @@ func upgrade() Scenario {
 
 // withoutOldDefects replaces the customers who would meet a known defect of the first release: that
 // says nothing about an upgrade.
-func withoutOldDefects(bookings []Booking, r *rand.Rand) {
+func withoutOldDefects(bookings []runner.Booking, r *rand.Rand) {
 	for i := range bookings {
 		for targets.MeetsOldDefect(bookings[i].ID) {
-			bookings[i].ID = drawUUID(r)
+			bookings[i].ID = runner.DrawUUID(r)
 		}
 	}
 }
 
 // inEveryState gives some customers the addresses that [everyState] is about. The first one's
 // email becomes DEAD. The other kinds recur, so that each step of the upgrade meets them.
-func inEveryState(p *Plan) {
+func inEveryState(p *runner.Plan) {
 	for i := range p.DuringFaults {
 		b, kind := &p.DuringFaults[i], ""
 		switch {
@@ -93,7 +94,7 @@ func inEveryState(p *Plan) {
 		case i%10 == 3:
 			kind = staysFailed
 		case i%20 == 4:
-			kind, b.Then = staysFailed, []Step{{After: Duration(time.Second), Do: Cancel}}
+			kind, b.Then = staysFailed, []runner.Step{{After: runner.Duration(time.Second), Do: runner.Cancel}}
 		default:
 			continue
 		}
@@ -113,7 +114,7 @@ func everyState(server faults.MailServer, overHTTP bool) *faults.MailRules {
 		rules.Only = append(rules.Only, kind+"*")
 		rules.Rules = append(rules.Rules, script.Rule{ID: kind, Match: script.Match{Recipient: kind + "*", Nth: nth}, Action: a})
 	}
-	add(staysSending, script.Range{}, script.Action{Kind: script.Delay, Stage: whole, For: Duration(700 * time.Millisecond)})
+	add(staysSending, script.Range{}, script.Action{Kind: script.Delay, Stage: whole, For: runner.Duration(700 * time.Millisecond)})
 	add(staysFailed, script.First(2), script.Action{Kind: script.Reply, Stage: envelope, Code: temporary})
 	add(endsUnknown, script.Range{}, script.Action{Kind: script.Drop, Stage: smtp.StageStored})
 	add(endsDead, script.Nth(1), script.Action{Kind: script.Reply, Stage: envelope, Code: permanent})

@@ -16,6 +16,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/overdue"
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
 )
 
@@ -45,11 +46,11 @@ type upgradable interface {
 }
 
 type upgrading struct {
-	*Env
+	*runner.Env
 	target upgradable
 }
 
-func upgradeSteps(env *Env, target upgradable) []faults.Outage {
+func upgradeSteps(env *runner.Env, target upgradable) []faults.Outage {
 	u := upgrading{env, target}
 	if env.Variant.Release == targets.LastRelease() {
 		return u.rolling()
@@ -85,7 +86,7 @@ func (u upgrading) bothSend(ctx context.Context) (string, error) {
 	defer cancel()
 	wait := overdue.Begin(overdue.NextSend)
 	since := evidence.Now()
-	err := infra.Until(ctx, pollEvery, func() (bool, error) {
+	err := infra.Until(ctx, runner.PollEvery, func() (bool, error) {
 		stored := map[string]int{}
 		for _, a := range u.Mail.Ledger() {
 			if process, _, _ := strings.Cut(a.Client, "."); a.Stored && a.From > since {
@@ -118,8 +119,8 @@ func (u upgrading) migrated() faults.Outage {
 
 // awaitEveryState returns the number of emails in each state, as soon as no state is without one.
 func (u upgrading) awaitEveryState(ctx context.Context) (counts string, err error) {
-	_, pending := u.campaign("scheduled", time.Now().Add(pendingFor)).handOver(ctx, time.Time{})
-	_, expired := u.campaign("expired", time.Time{}).handOver(ctx, time.Now())
+	_, pending := u.campaign("scheduled", time.Now().Add(pendingFor)).HandOver(ctx, time.Time{})
+	_, expired := u.campaign("expired", time.Time{}).HandOver(ctx, time.Now())
 	if err := errors.Join(pending, expired); err != nil {
 		return "", err
 	}
@@ -130,9 +131,9 @@ func (u upgrading) awaitEveryState(ctx context.Context) (counts string, err erro
 	return counts, err
 }
 
-func (u upgrading) campaign(name string, sendAfter time.Time) *marketing {
-	m := newMarketing(u.Env, name, name, 10)
-	m.sendAfter = sendAfter
+func (u upgrading) campaign(name string, sendAfter time.Time) *runner.Marketing {
+	m := runner.NewMarketing(u.Env, name, name, 10)
+	m.SendAfter = sendAfter
 	return m
 }
 
@@ -195,7 +196,7 @@ func executable(p targets.Process) (programFile, error) {
 	if err != nil {
 		return programFile{}, fmt.Errorf("the program of %s: %w", p.Name(), err)
 	}
-	sha256, err := fingerprint(path)
+	sha256, err := runner.Fingerprint(path)
 	return programFile{path, sha256}, err
 }
 
@@ -220,7 +221,7 @@ func (u upgrading) killWhileHeld(ctx context.Context, p targets.Process) (keys [
 	defer cancel()
 	rule, err := u.Mail.AddRule(script.Rule{
 		Match:  script.Match{Client: p.Name() + ".*", Recipient: "guest*"},
-		Action: script.Action{Kind: script.HoldUntilReleased, Stage: smtp.StageStored, For: Duration(stepBound)}, Count: heldAtKill,
+		Action: script.Action{Kind: script.HoldUntilReleased, Stage: smtp.StageStored, For: runner.Duration(stepBound)}, Count: heldAtKill,
 	})
 	if err != nil {
 		return nil, err
@@ -254,8 +255,8 @@ func (u upgrading) replayed() faults.Outage {
 			b := u.Plan.DuringFaults[0]
 			o := evidence.Op{Name: "replay", Booking: b.ID, Key: u.Target.Key(b.ID, 1), Recipient: b.Recipient}
 			replayed := 0
-			err := u.customer().operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
-				report, err := u.target.ReplayOne(ctx, "notifyd-1", o.Key, replayAttempts)
+			err := u.Customer().Operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
+				report, err := u.target.ReplayOne(ctx, "notifyd-1", o.Key, runner.ReplayAttempts)
 				o.Outcome, replayed = outcomeOf(err), replayed+report.Replayed
 			})
 			text := fmt.Sprintf("%d email that died under release %s was replayed", replayed, u.Variant.Release)
@@ -263,3 +264,6 @@ func (u upgrading) replayed() faults.Outage {
 		},
 	}
 }
+
+// stepBound limits each wait of a step. After it, the step has no witness and the run is invalid.
+const stepBound = time.Minute

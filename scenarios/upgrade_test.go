@@ -1,16 +1,14 @@
 package scenarios
 
 import (
-	"context"
-	"errors"
 	"maps"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/targets"
-	"mailproof/harness/verify"
 )
 
 func TestAnUpgradeNeedsAnEmailInEveryState(t *testing.T) {
@@ -34,9 +32,9 @@ func TestEachReleaseIsUpgraded(t *testing.T) {
 	for _, release := range targets.Releases() {
 		chosen, err := Select(All(Draw{}), []string{"upgrade/at-most-once-from-" + release})
 		require.NoError(t, err)
-		require.Equal(t, []Variant{{Policy: "at-most-once", Release: release}}, chosen[0].Variants)
+		require.Equal(t, []runner.Variant{{Policy: "at-most-once", Release: release}}, chosen[0].Variants)
 	}
-	require.ErrorContains(t, upgrade().Unavailable(t.Context(), Variant{Release: "0000000"}), "0000000")
+	require.ErrorContains(t, upgrade().Unavailable(t.Context(), runner.Variant{Release: "0000000"}), "0000000")
 }
 
 func TestOnlyTheLastReleaseRunsBesideTodays(t *testing.T) {
@@ -48,14 +46,4 @@ func TestOnlyTheLastReleaseRunsBesideTodays(t *testing.T) {
 		require.Equal(t, isLast, slices.Contains(s.FaultsOf(v), "notifyd-rolled-back"), v.Name())
 		require.Equal(t, !isLast, slices.Contains(s.FaultsOf(v), faultAllReplaced), v.Name())
 	}
-}
-
-func TestAVariantThatCannotRunIsSkippedWithItsReason(t *testing.T) {
-	s, dir := named("old", 20), t.TempDir()
-	s.Name = upgrade().Name
-	s.Unavailable = func(context.Context, Variant) error { return errors.New("no history") }
-	sum, _ := runAll(t, dir, nil, s)
-	require.Equal(t, verify.SkippedRun, sum.Verdict)
-	require.Equal(t, "no history", sum.Scenarios[0].Findings[0].Text)
-	require.Equal(t, verify.SkippedRun, NewEvaluator().evaluateVariantAgain(dir, sum.Scenarios[0]).Verdict)
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"mailproof/harness/runner"
 )
 
 const wholeFloodName = "whole-flood"
@@ -17,35 +19,35 @@ const wholeFloodName = "whole-flood"
 //
 // Each run draws a schedule, like any that a user writes (see examples/schedules), and takes its settings, faults and
 // checks from that schedule. System, FaultNames and Checks below only describe such a run, for the reference.
-func wholeFlood() Scenario {
-	return Scenario{
-		Name:       wholeFloodName,
-		Title:      "with default settings, 50,000 marketing emails are sent to the end while customers book, processes are killed, replies are lost and cancellations arrive before their confirmation",
-		Proves:     []string{"AC3", "AC6", "M6-10", "M6-12", "OB-01", "OB-04", "OB-11"},
-		Variants:   []Variant{defaultPolicies(), atMostOnce(), idempotentHTTP()},
-		System:     notifydDefaults(),
-		Drawn:      drawWholeFlood,
-		FaultNames: []string{faultFlood, faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring, faultCustomersCancel},
-		Checks:     append(wholeFloodChecks(defaultPolicies()), wholeFloodValidity()...),
-		validity:   wholeFloodValidity(),
-		Expect:     185 * time.Second,
-		Alone:      true,
-		first:      true,
+func wholeFlood() runner.Scenario {
+	return runner.Scenario{
+		Name:           wholeFloodName,
+		Title:          "with default settings, 50,000 marketing emails are sent to the end while customers book, processes are killed, replies are lost and cancellations arrive before their confirmation",
+		Proves:         []string{"AC3", "AC6", "M6-10", "M6-12", "OB-01", "OB-04", "OB-11"},
+		Variants:       []runner.Variant{runner.DefaultPolicies(), runner.AtMostOnce(), runner.IdempotentHTTP()},
+		System:         runner.NotifydDefaults(),
+		Drawn:          drawWholeFlood,
+		FaultNames:     []string{runner.FaultFlood, runner.FaultReplyLost, runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring, runner.FaultCustomersCancel},
+		Checks:         append(wholeFloodChecks(runner.DefaultPolicies()), wholeFloodValidity()...),
+		ValidityChecks: wholeFloodValidity(),
+		Expect:         185 * time.Second,
+		Alone:          true,
+		RunsFirst:      true,
 	}
 }
 
-// wholeFloodChecks are the assertions. A run takes them from [Schedule.checks], and a test keeps both lists equal.
-func wholeFloodChecks(v Variant) []string {
+// wholeFloodChecks are the assertions. A run takes them from [runner.Schedule.checks], and a test keeps both lists equal.
+func wholeFloodChecks(v runner.Variant) []string {
 	all := append(
-		everyEmail(),          // above all: no email is missing without an alert, and none arrives twice against its policy
-		"cancel-is-honoured",  // no attempt begins after its cancellation was stored
-		"cancel-is-prompt",    // nor more than 15 s after it was acknowledged
-		cancellationsOvertake, // the run is INVALID unless some cancellation did arrive before its confirmation
-		"campaign-delivered",  // the marketing emails arrive too
-		allTicketsFast,        // the p95 of the tickets that were not cancelled is below 5 s, whatever fault they met
+		runner.EveryEmail(),          // above all: no email is missing without an alert, and none arrives twice against its policy
+		"cancel-is-honoured",         // no attempt begins after its cancellation was stored
+		"cancel-is-prompt",           // nor more than 15 s after it was acknowledged
+		runner.CancellationsOvertake, // the run is INVALID unless some cancellation did arrive before its confirmation
+		"campaign-delivered",         // the marketing emails arrive too
+		runner.AllTicketsFast,        // the P95 of the tickets that were not cancelled is below 5 s, whatever fault they met
 	)
 	if !v.HTTP { // the log reader resolves what the kills and the lost replies leave unresolved
-		all = append(all, nothingStaysUnknown, exactlyOnce)
+		all = append(all, runner.NothingStaysUnknown, runner.ExactlyOnce)
 	}
 	return all
 }
@@ -58,31 +60,31 @@ func wholeFloodValidity() []string {
 	}
 }
 
-func drawWholeFlood(v Variant, seed uint64) *Schedule {
-	s := rapid.Custom(func(t *rapid.T) Schedule {
+func drawWholeFlood(v runner.Variant, seed uint64) *runner.Schedule {
+	s := rapid.Custom(func(t *rapid.T) runner.Schedule {
 		// rapid prefers small numbers, but moments must be uniform.
 		moments := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "moments"), seed))
-		return Schedule{
+		return runner.Schedule{
 			Seed:            seed,
 			Variant:         v.Name(),
 			DefaultSettings: true,
-			Marketing:       floodMails, // 50,000
+			Marketing:       runner.FloodMails, // 50,000
 			WholeCampaign:   true,
-			generated:       drawWholeFloodCustomers(t),
+			Generated:       drawWholeFloodCustomers(t),
 			Faults:          drawWholeFloodFaults(t, moments),
-			P95Limit:        Duration(ac6), // 5 s
+			P95Limit:        runner.Duration(runner.TicketP95Limit), // 5 s
 		}
 	}).Example(int(seed))
 	if !v.HTTP { // SMTP has no idempotency key, so "notifyd unknown reconcile --postfix-log" reads the server's log
-		s.Reconcile = ByPostfixLog
+		s.Reconcile = runner.ByPostfixLog
 	}
 	return &s
 }
 
 // drawWholeFloodCustomers is the load beside the campaign: ten customers a second, until the campaign has ended.
-func drawWholeFloodCustomers(t *rapid.T) *generatedCustomers {
-	return &generatedCustomers{
-		PerSecond: ticketRate,
+func drawWholeFloodCustomers(t *rapid.T) *runner.GeneratedCustomers {
+	return &runner.GeneratedCustomers{
+		PerSecond: runner.TicketRate,
 		Cancel:    float64(rapid.IntRange(3, 10).Draw(t, "percent that cancel")) / 100,
 		Overtake:  float64(rapid.IntRange(3, 10).Draw(t, "percent whose cancellation overtakes")) / 100,
 	}
@@ -90,14 +92,14 @@ func drawWholeFloodCustomers(t *rapid.T) *generatedCustomers {
 
 // drawWholeFloodFaults aims at the sends of 6 to 10 tickets, out of at least 300. A ticket that meets a kill or a lost
 // reply waits for the log reader, a retry or a lease, and so may take longer than the limit by design.
-func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []Scheduled {
+func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []runner.Scheduled {
 	// Throughout the campaign, the mail server stores some emails and hangs up without a reply.
 	share := float64(rapid.IntRange(2, 5).Draw(t, "lost replies in a thousand")) / 1000
-	all := []Scheduled{{Name: faultReplyLost, Share: share}}
+	all := []runner.Scheduled{{Name: runner.FaultReplyLost, Share: share}}
 
 	// Three to five times, a notifyd gets SIGKILL while it sends a ticket, and restarts. At least one kill comes
 	// before the mail server has stored the ticket, and one after.
-	kinds := []string{faultKilledAfterStoring, faultKilledBeforeStoring}
+	kinds := []string{runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring}
 	kills := append(rapid.SliceOfN(rapid.SampledFrom(kinds), 1, 3).Draw(t, "further kills"), kinds...)
 	for i, name := range rapid.Permutation(kills).Draw(t, "order of the kills") {
 		all = append(all, drawAimed(name, moments, i, len(kills)))
@@ -106,18 +108,18 @@ func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []Scheduled {
 	// The share above may miss every ticket, so two to four tickets lose their reply for certain.
 	replies := rapid.IntRange(2, 4).Draw(t, "tickets that lose their reply")
 	for i := range replies {
-		all = append(all, drawAimed(faultReplyLost, moments, i, replies))
+		all = append(all, drawAimed(runner.FaultReplyLost, moments, i, replies))
 	}
 
 	// Once, a customer cancels while the mail server holds the ticket. The mail server then defers the ticket, and no
 	// retry may follow.
-	return append(all, drawAimed(faultCustomersCancel, moments, 0, 1))
+	return append(all, drawAimed(runner.FaultCustomersCancel, moments, 0, 1))
 }
 
 // drawAimed aims a fault at a ticket, in the i-th of n equal parts of the backlog that the upload has left. It spares
 // the start, so that tickets are under way, and the end, so that the recovery from the fault meets the full load.
-func drawAimed(name string, r *rand.Rand, i, n int) Scheduled {
+func drawAimed(name string, r *rand.Rand, i, n int) runner.Scheduled {
 	const from, to = 0.05, 0.8
 	progress := from + (to-from)*(float64(i)+r.Float64())/float64(n)
-	return Scheduled{Name: name, AtTicket: true, Progress: math.Round(100*progress) / 100, OfBacklog: true}
+	return runner.Scheduled{Name: name, AtTicket: true, Progress: math.Round(100*progress) / 100, OfBacklog: true}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
 )
@@ -18,23 +19,23 @@ func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
 	t.Parallel()
 	for _, v := range wholeFlood().Variants {
 		for seed := range uint64(50) {
-			s := wholeFlood().of(v, seed<<26+seed)
+			s := wholeFlood().For(v, seed<<26+seed)
 			aimed := map[string]int{}
-			for _, f := range s.schedule.Faults {
+			for _, f := range s.Schedule.Faults {
 				require.Zero(t, f.After, "the clock places no fault")
 				aimed[f.Name] += btoi(f.AtTicket && f.Progress > 0 && f.OfBacklog)
 			}
-			for _, name := range ticketFaults() {
+			for _, name := range runner.TicketFaults() {
 				require.Positive(t, aimed[name], name)
 			}
-			require.GreaterOrEqual(t, aimed[faultKilledAfterStoring]+aimed[faultKilledBeforeStoring], 3)
+			require.GreaterOrEqual(t, aimed[runner.FaultKilledAfterStoring]+aimed[runner.FaultKilledBeforeStoring], 3)
 			require.Subset(t, s.Checks, Criteria()[8].By)
 			require.Equal(t, append(wholeFloodChecks(v), floodIsWhole, faultsHitTickets), s.Checks)
-			require.Equal(t, 50_000, s.schedule.Marketing)
+			require.Equal(t, 50_000, s.Schedule.Marketing)
 			require.Nil(t, s.Undelivered)
 			require.Equal(t, wholeFlood().Title, s.Title, "the report says what the scenario does")
 			require.Equal(t, 2, s.System.MailServices)
-			require.Empty(t, s.schedule.Warnings())
+			require.Empty(t, s.Schedule.Warnings())
 		}
 	}
 }
@@ -42,33 +43,19 @@ func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
 func TestTheWholeFloodIsAScheduleThatAUserCanWrite(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	drawn := wholeFlood().of(atMostOnce(), 7)
-	require.NoError(t, drawn.saveSchedule(dir))
-	saved, err := LoadSchedule(filepath.Join(dir, ScheduleFile))
+	drawn := wholeFlood().For(runner.AtMostOnce(), 7)
+	require.NoError(t, drawn.SaveSchedule(dir))
+	saved, err := runner.LoadSchedule(filepath.Join(dir, runner.ScheduleFile))
 	require.NoError(t, err)
-	require.Equal(t, *drawn.schedule, saved)
+	require.Equal(t, *drawn.Schedule, saved)
 
-	example, err := LoadSchedule("../examples/schedules/whole-flood.jsonc")
+	example, err := runner.LoadSchedule("../examples/schedules/whole-flood.jsonc")
 	require.NoError(t, err)
 	require.Empty(t, example.Warnings())
 	scenario, err := example.Scenario("example")
 	require.NoError(t, err)
-	require.Equal(t, wholeFloodChecks(atMostOnce()), scenario.Checks, "a user's flood may be smaller, and have other faults")
+	require.Equal(t, wholeFloodChecks(runner.AtMostOnce()), scenario.Checks, "a user's flood may be smaller, and have other faults")
 	require.Equal(t, drawn.System, scenario.System)
-}
-
-func TestDefaultPoliciesPromiseOneCopyOnlyWithTheDefaultTimers(t *testing.T) {
-	t.Parallel()
-	drawn := wholeFlood().of(defaultPolicies(), 7)
-	require.Contains(t, drawn.Checks, exactlyOnce)
-	require.NotContains(t, drawn.System.Env, marketingPolicy)
-
-	shortTimers := *drawn.schedule
-	shortTimers.DefaultSettings = false
-	require.NotContains(t, shortTimers.checks(), exactlyOnce)
-	earlierVariant := *drawn.schedule
-	earlierVariant.Variant = atLeastOnce().Name()
-	require.NotContains(t, earlierVariant.checks(), exactlyOnce)
 }
 
 func TestTheP95OfAllTicketsExcusesNone(t *testing.T) {
@@ -88,7 +75,7 @@ func TestTheP95OfAllTicketsExcusesNone(t *testing.T) {
 	} {
 		var b floodBuilder
 		b.add(evidence.Record{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{
-			Scenario: wholeFloodName, Policy: "at-most-once", Server: "plain", Wall: time.Unix(floodWall, 1), Params: map[string]string{paramP95Limit: c.limit},
+			Scenario: wholeFloodName, Policy: "at-most-once", Server: "plain", Wall: time.Unix(floodWall, 1), Params: map[string]string{runner.ParamP95Limit: c.limit},
 		}})
 		b.add(evidence.Record{T: int64(time.Second), Kind: evidence.KindProcess, Process: &evidence.Process{Name: "notifyd-1", Event: "killed"}})
 		for i := range 100 {
@@ -105,25 +92,25 @@ func TestTheP95OfAllTicketsExcusesNone(t *testing.T) {
 				b.attempt(key, 1100*time.Millisecond, time.Minute) // the time of the reply does not count
 			}
 		}
-		var runner runnerFindings
-		found := runChecks(evidence.FromRecords(b.records), &runner, allTicketsFast)
+		var findings runner.Findings
+		found := runChecks(evidence.FromRecords(b.records), &findings, runner.AllTicketsFast)
 		require.Len(t, found, btoi(c.fails), name)
 		require.True(t, !c.fails || found[0].Verdict == verify.Fail, name)
-		require.Equal(t, c.wantP95, runner.p95.P95, name)
-		require.Equal(t, 100-c.cancelled, runner.p95.Tickets, name)
+		require.Equal(t, c.wantP95, findings.P95.P95, name)
+		require.Equal(t, 100-c.cancelled, findings.P95.Tickets, name)
 	}
 }
 
 func TestTheTimeForWhichATicketIsHeldBeforeItIsStoredCounts(t *testing.T) {
 	t.Parallel()
 	for fault, want := range map[string]float64{"dot:hold": 6000, "request:delay": 6000, "reserved:hold": 6000, "stored:hold": 1000} {
-		b := historyWith(map[string]string{paramP95Limit: "5s"})
+		b := historyWith(map[string]string{runner.ParamP95Limit: "5s"})
 		b.ticket("b1", time.Second, loadgen.Never)
 		b.attempt("ticket:b1", 2*time.Second, 10*time.Second) // it ends after half of that
 		b.records[len(b.records)-1].Attempt.Fault = fault
-		var runner runnerFindings
-		runChecks(evidence.FromRecords(b.records), &runner, allTicketsFast)
-		require.Equal(t, want, runner.p95.P95, fault)
+		var findings runner.Findings
+		runChecks(evidence.FromRecords(b.records), &findings, runner.AllTicketsFast)
+		require.Equal(t, want, findings.P95.P95, fault)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -19,13 +20,13 @@ const (
 func checkFloodIsWhole(c *checking) {
 	firstTicket := int64(math.MaxInt64)
 	for _, o := range c.Ops {
-		if o.Name == string(Confirm) && !bookedForReader(c.History, o.Intended) {
+		if o.Name == string(runner.Confirm) && !runner.BookedForReader(c.History, o.Intended) {
 			firstTicket = min(firstTicket, o.Call)
 		}
 	}
 	var accepted, waiting int
 	for _, m := range c.Mails {
-		upload := firstAcknowledged(m)
+		upload := runner.FirstAcknowledged(m)
 		if m.Campaign == "" || upload == nil {
 			continue
 		}
@@ -35,8 +36,8 @@ func checkFloodIsWhole(c *checking) {
 	}
 	c.looked(accepted)
 	c.measure("marketing emails that waited at the first ticket", float64(waiting), "", "")
-	if accepted < floodMails {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d marketing emails were accepted, and the combined test needs %d", accepted, floodMails))
+	if accepted < runner.FloodMails {
+		c.find(verify.Invalid, "", fmt.Sprintf("%d marketing emails were accepted, and the combined test needs %d", accepted, runner.FloodMails))
 	}
 	if 3*waiting < accepted {
 		c.find(verify.Invalid, "", fmt.Sprintf("%d of the %d marketing emails waited at the first ticket, and the combined test needs a third", waiting, accepted))
@@ -46,13 +47,13 @@ func checkFloodIsWhole(c *checking) {
 func checkFaultsHitTickets(c *checking) {
 	aimed := map[string]int{}
 	hit := map[string]int{}
-	for name := range strings.SplitSeq(c.Meta.Params[paramAimedFaults], ",") {
+	for name := range strings.SplitSeq(c.Meta.Params[runner.ParamAimedFaults], ",") {
 		aimed[name]++
 	}
 	for _, f := range c.Faults {
 		hit[f.Name] += btoi(slices.ContainsFunc(f.Keys, func(key string) bool { return c.hitTicket(f, key) }))
 	}
-	for _, name := range ticketFaults() {
+	for _, name := range runner.TicketFaults() {
 		c.looked(hit[name])
 		if needed := max(1, aimed[name]); hit[name] < needed {
 			c.find(verify.Invalid, "", fmt.Sprintf("%s hit the send of %d tickets, and the combined test needs %d", name, hit[name], needed))
@@ -66,7 +67,7 @@ func (c *checking) hitTicket(f evidence.Fault, key string) bool {
 	if m == nil || m.Campaign != "" {
 		return false
 	}
-	if f.Name != faultCustomersCancel {
+	if f.Name != runner.FaultCustomersCancel {
 		return slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return a.Fault != "" && a.From <= f.End && a.To >= f.Start })
 	}
 	cancelledInSend := slices.ContainsFunc(m.Transitions, func(tr verify.Transition) bool {

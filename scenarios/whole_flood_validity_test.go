@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -57,7 +58,7 @@ func TestTheCombinedTestNeedsItsSizeAndItsBacklog(t *testing.T) {
 		b.ticket("first", 3*time.Second, time.Millisecond)
 		b.attempt(campaign.Keys[c.sentEarly], 4*time.Second, time.Millisecond)
 		b.ticket("second", 5*time.Second, time.Millisecond)
-		b.phase(time.Hour, phaseReconcile)
+		b.phase(time.Hour, runner.PhaseReconcile)
 		require.Regexp(t, want, invalidBecause(t, b, floodIsWhole))
 	}
 }
@@ -75,18 +76,18 @@ func TestTheCombinedTestNeedsATicketForEachAimedFault(t *testing.T) {
 		spoil func(hit)
 	}{
 		"each has hit":                {},
-		"a kill hit marketing":        {faultKilledAfterStoring, func(h hit) { h.fault.Keys[0], h.attempt.Key = "campaign:flood:0", "campaign:flood:0" }},
-		"a kill was not aimed":        {faultKilledBeforeStoring, func(h hit) { h.fault.Keys = nil }},
-		"the ledger shows no hit":     {faultReplyLost, func(h hit) { h.attempt.Fault = "" }},
-		"only one of two has hit":     {faultReplyLost, func(h hit) { h.params[paramAimedFaults] += "," + faultReplyLost }},
-		"cancelled after the send":    {faultCustomersCancel, func(h hit) { h.row["status"] = "CANCELLED" }},
-		"accepted, and not deferred":  {faultCustomersCancel, func(h hit) { h.attempt.Stored = true }},
-		"the deferral reached nobody": {faultCustomersCancel, func(h hit) { h.attempt.PeerGone = true }},
+		"a kill hit marketing":        {runner.FaultKilledAfterStoring, func(h hit) { h.fault.Keys[0], h.attempt.Key = "campaign:flood:0", "campaign:flood:0" }},
+		"a kill was not aimed":        {runner.FaultKilledBeforeStoring, func(h hit) { h.fault.Keys = nil }},
+		"the ledger shows no hit":     {runner.FaultReplyLost, func(h hit) { h.attempt.Fault = "" }},
+		"only one of two has hit":     {runner.FaultReplyLost, func(h hit) { h.params[runner.ParamAimedFaults] += "," + runner.FaultReplyLost }},
+		"cancelled after the send":    {runner.FaultCustomersCancel, func(h hit) { h.row["status"] = "CANCELLED" }},
+		"accepted, and not deferred":  {runner.FaultCustomersCancel, func(h hit) { h.attempt.Stored = true }},
+		"the deferral reached nobody": {runner.FaultCustomersCancel, func(h hit) { h.attempt.PeerGone = true }},
 	} {
-		params := map[string]string{paramAimedFaults: strings.Join(ticketFaults(), ",")}
+		params := map[string]string{runner.ParamAimedFaults: strings.Join(runner.TicketFaults(), ",")}
 		b := historyWith(params)
 		b.campaign(time.Millisecond, time.Millisecond, 0, 0)
-		for _, fault := range ticketFaults() {
+		for _, fault := range runner.TicketFaults() {
 			key := "ticket:" + fault
 			h := hit{params: params, fault: &evidence.Fault{Name: fault, Start: 1, End: int64(time.Minute), Outcome: evidence.Installed, Keys: []string{key}}}
 			b.add(evidence.Record{T: h.fault.End, Kind: evidence.KindFault, Fault: h.fault})
@@ -111,5 +112,5 @@ func TestTheCombinedTestNeedsACancellationThatOvertakes(t *testing.T) {
 	b := historyWith(nil)
 	b.ticket("b1", time.Second, time.Second)
 	b.op(2*time.Second, time.Millisecond, &evidence.Op{Name: "cancel", Key: "ticket:b1"})
-	require.Contains(t, invalidBecause(t, b, cancellationsOvertake), "no cancellation overtook")
+	require.Contains(t, invalidBecause(t, b, runner.CancellationsOvertake), "no cancellation overtook")
 }

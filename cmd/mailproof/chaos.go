@@ -18,6 +18,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
@@ -59,7 +60,7 @@ type chaosFlags struct {
 }
 
 // afterScenarios may add to the summary of the run in dir.
-type afterScenarios func(ctx context.Context, on scenarios.Launcher, dir string, sum *summary.Run, show *progress) error
+type afterScenarios func(ctx context.Context, on runner.Launcher, dir string, sum *summary.Run, show *progress) error
 
 func chaosCommand(binary string) *cobra.Command {
 	var f chaosFlags
@@ -227,7 +228,7 @@ func (f chaosFlags) validate() error {
 			return fmt.Errorf("--env %q is not NAME=value", e)
 		}
 	}
-	return scenarios.CheckTemplates(f.env, nil)
+	return runner.CheckTemplates(f.env, nil)
 }
 
 func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) error {
@@ -243,7 +244,7 @@ func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) erro
 		return usage(err)
 	}
 	// Check before anything starts, so that a typing error does not cost a minute.
-	if err := (&scenarios.Runner{Seed: f.seed, DisabledFaults: f.disabled}).CheckDisabledFaults(chosen); err != nil {
+	if err := (&runner.Runner{Seed: f.seed, DisabledFaults: f.disabled}).CheckDisabledFaults(chosen); err != nil {
 		return usage(fmt.Errorf("--disable-fault: %w", err))
 	}
 	if f.searches() {
@@ -270,7 +271,7 @@ const variantsAtOnce = 4
 
 // runScenarios runs them on infrastructure of their own, writes the report, and returns
 // the run's folder, "" when nothing was run.
-func runScenarios(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer) (string, error) {
+func runScenarios(ctx context.Context, binary string, f chaosFlags, chosen []runner.Scenario, out io.Writer) (string, error) {
 	f.warnings = append(f.warnings, ignoredEnv(f.env, chosen, f.searchedServices()...)...)
 	return runChosen(ctx, binary, f, chosen, out, func(dir string, sum summary.Run) error {
 		return report(out, f, binary, dir, sum)
@@ -279,7 +280,7 @@ func runScenarios(ctx context.Context, binary string, f chaosFlags, chosen []sce
 
 // runChosen runs the scenarios for chaos and gate. report gets the summary after the servers have
 // stopped, so that its lines are the last.
-func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenarios.Scenario, out io.Writer, report func(dir string, sum summary.Run) error) (string, error) {
+func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []runner.Scenario, out io.Writer, report func(dir string, sum summary.Run) error) (string, error) {
 	began := evidence.Now()
 	show := newProgress(out, chosen).watch(ctx, f.verbose)
 	defer show.end()
@@ -297,7 +298,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 		show.line("on an idle machine this takes about %.0f min", max(1, (expected(chosen)+f.searchExpected()).Minutes()))
 	}
 	show.changingStep(show.starting)
-	infra, err := scenarios.StartInfra(ctx, scenarios.InfraConfig{
+	infra, err := runner.StartInfra(ctx, runner.InfraConfig{
 		LogDir: filepath.Join(dir, "nodes"), Provider: f.provider, Overlay: f.overlay, Env: f.env,
 		Monolith:   scenarios.NeedPostgresOnly(chosen),
 		SameSystem: soFar.System, Progress: show.Server,
@@ -327,19 +328,19 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []scenar
 	if f.searches() && soFar.Search == nil {
 		soFar.Search = &summary.Search{Verdict: verify.Undecided, Reason: "it has not run yet", Left: true}
 	}
-	runner := scenarios.Runner{
+	r := runner.Runner{
 		Launcher: infra, Checks: scenarios.Checks, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
-		Parallel: cmp.Or(f.atOnce, variantsAtOnce), Cores: scenarios.MachineCores(), Room: scenarios.MachineHasRoom, Earlier: soFar,
+		Parallel: cmp.Or(f.atOnce, variantsAtOnce), Cores: runner.MachineCores(), Room: runner.MachineHasRoom, Earlier: soFar,
 		Save:  func(sum summary.Run) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,
 	}
 	show.changingStep(show.variants)
-	sum, err := runner.Run(ctx, chosen)
+	sum, err := r.Run(ctx, chosen)
 	if err == nil && f.then != nil {
 		err = f.then(ctx, infra, dir, &sum, show)
 	}
 	f.decide(&sum)
-	runner.Save(sum) // a second Ctrl-C may come while the servers stop
+	r.Save(sum) // a second Ctrl-C may come while the servers stop
 	err = errors.Join(err, show.stopServers(ctx, infra))
 	return dir, errors.Join(report(dir, sum), err)
 }
@@ -358,7 +359,7 @@ func (f chaosFlags) folder(binary string, show *progress) (string, summary.Run, 
 
 // notResumed says why a run could not be resumed, and what to do.
 func (f chaosFlags) notResumed(binary string, err error) error {
-	if errors.Is(err, scenarios.ErrOtherSystem) {
+	if errors.Is(err, runner.ErrOtherSystem) {
 		return usage(fmt.Errorf("--resume: %w, so its variants cannot be evaluated together; start a new run: %s", err, f.again(binary)))
 	}
 	return err
@@ -379,13 +380,13 @@ func notRun(dir string, seed uint64, began int64, err error) summary.Run {
 const stopTimeout = time.Minute
 
 // stopServers is the last step of a run.
-func (p *progress) stopServers(ctx context.Context, infra *scenarios.InfraLauncher) error {
+func (p *progress) stopServers(ctx context.Context, infra *runner.InfraLauncher) error {
 	defer p.end()
 	p.step("stopping the servers and removing their data")
 	return stopInfra(ctx, infra)
 }
 
-func stopInfra(ctx context.Context, infra *scenarios.InfraLauncher) error {
+func stopInfra(ctx context.Context, infra *runner.InfraLauncher) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	return infra.Stop(ctx)
@@ -427,7 +428,7 @@ func linkLatest(dir string) error {
 	return nil
 }
 
-func listScenarios(out io.Writer, all []scenarios.Scenario) error {
+func listScenarios(out io.Writer, all []runner.Scenario) error {
 	for _, s := range all {
 		variants := make([]string, len(s.Variants))
 		for i, c := range s.Variants {

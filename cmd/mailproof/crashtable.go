@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 	"mailproof/scenarios"
 )
@@ -140,7 +141,7 @@ func runCrashTable(ctx context.Context, binary string, f crashTableFlags, table 
 	all := scenarios.All(scenarios.Draw{CrashCell: func(policy string, p scenarios.CrashPoint, act string) bool {
 		return f.wants(policy, p, act) && (!f.resume || !table.Has(policy, p, act))
 	}})
-	var chosen []scenarios.Scenario
+	var chosen []runner.Scenario
 	for _, s := range all {
 		if s.OnDemand && strings.HasPrefix(s.Name, "crash-") && len(s.Variants) > 0 {
 			chosen = append(chosen, s)

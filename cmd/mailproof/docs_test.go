@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"mailproof/harness/mutants"
+	"mailproof/harness/runner"
 	"mailproof/internal/committed"
 	"mailproof/scenarios"
 )
@@ -287,7 +288,7 @@ func unknownNames(t *testing.T, cell string) (missing []string) {
 
 var (
 	allMutants   = sync.OnceValues(mutants.All)
-	allScenarios = sync.OnceValue(func() []scenarios.Scenario { return scenarios.All(scenarios.Draw{}) })
+	allScenarios = sync.OnceValue(func() []runner.Scenario { return scenarios.All(scenarios.Draw{}) })
 )
 
 // known reports whether a word in code is a name that a command takes.

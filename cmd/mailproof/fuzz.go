@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/harness/runner"
 	"mailproof/internal/duration"
 	"mailproof/scenarios"
 )
@@ -31,7 +32,7 @@ and more memory, goroutines or files.`,
 				return usage(errors.New("--for must be 10s or longer"))
 			}
 			f.command = func(...string) string { return fmt.Sprintf("%s fuzz --for %s --seed %d", binary, length, f.seed) }
-			_, err := runScenarios(cmd.Context(), binary, f, []scenarios.Scenario{scenarios.RandomInput(length)}, cmd.OutOrStdout())
+			_, err := runScenarios(cmd.Context(), binary, f, []runner.Scenario{scenarios.RandomInput(length)}, cmd.OutOrStdout())
 			return err
 		},
 	}

@@ -21,6 +21,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/mutants"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
@@ -267,10 +268,10 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 }
 
 // scenarioOf returns the one variant that must find the defect.
-func scenarioOf(m mutants.Mutant) (scenarios.Scenario, error) {
+func scenarioOf(m mutants.Mutant) (runner.Scenario, error) {
 	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{}), []string{m.Scenario})
 	if err != nil {
-		return scenarios.Scenario{}, fmt.Errorf("mutant %s: %w", m.Name, err)
+		return runner.Scenario{}, fmt.Errorf("mutant %s: %w", m.Name, err)
 	}
 	return chosen[0], nil
 }
@@ -279,7 +280,7 @@ func scenarioOf(m mutants.Mutant) (scenarios.Scenario, error) {
 type planter struct {
 	binary string
 	flags  mutantsFlags
-	infra  *scenarios.InfraLauncher
+	infra  *runner.InfraLauncher
 
 	mu      sync.Mutex // guards what follows
 	out     io.Writer
@@ -287,14 +288,14 @@ type planter struct {
 }
 
 // startServers starts the servers that all defects share.
-func startServers(ctx context.Context, f mutantsFlags, postgresAlone bool, out io.Writer) (*scenarios.InfraLauncher, error) {
+func startServers(ctx context.Context, f mutantsFlags, postgresAlone bool, out io.Writer) (*runner.InfraLauncher, error) {
 	dir, err := newRunDir(filepath.Join(f.out, "servers"), f.seed)
 	if err != nil {
 		return nil, err
 	}
 	show := newProgress(out, nil).watch(ctx, f.verbose)
 	defer show.end()
-	return scenarios.StartInfra(ctx, scenarios.InfraConfig{LogDir: dir, Monolith: postgresAlone, Progress: show.Server})
+	return runner.StartInfra(ctx, runner.InfraConfig{LogDir: dir, Monolith: postgresAlone, Progress: show.Server})
 }
 
 // envOf returns the variables of a defect as NAME=value.
@@ -393,9 +394,9 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out 
 	if run.overlay, err = m.Overlay(".", work); err != nil {
 		return summary.Run{}, err
 	}
-	show := newProgress(out, []scenarios.Scenario{scenario})
+	show := newProgress(out, []runner.Scenario{scenario})
 	show.verbose = p.flags.verbose
-	infra, err := p.infra.WithSystem(ctx, scenarios.InfraConfig{Overlay: run.overlay, Env: run.env, Progress: show.Server})
+	infra, err := p.infra.WithSystem(ctx, runner.InfraConfig{Overlay: run.overlay, Env: run.env, Progress: show.Server})
 	if err != nil {
 		return summary.Run{}, fmt.Errorf("with its defect: %w", err)
 	}
@@ -404,11 +405,11 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out 
 	if err != nil {
 		return summary.Run{}, err
 	}
-	runner := scenarios.Runner{
+	r := runner.Runner{
 		Launcher: infra, Checks: scenarios.Checks, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true, Earlier: summary.Run{Program: version()},
 		Again: func(variants ...string) string { return run.again(p.binary, variants...) }, Watch: show,
 	}
-	sum, err := runner.Run(ctx, []scenarios.Scenario{scenario})
+	sum, err := r.Run(ctx, []runner.Scenario{scenario})
 	if err != nil {
 		return sum, err
 	}

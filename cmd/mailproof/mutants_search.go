@@ -19,20 +19,20 @@ import (
 	"mailproof/cmd/mailproof/internal/changes"
 	"mailproof/cmd/mailproof/internal/ran"
 	"mailproof/harness/mutants"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
-	"mailproof/scenarios"
 	"mailproof/scenarios/search"
 )
 
 // defect is what a search must find: a planted defect, or a drawn change.
 type defect struct {
-	mutants.Mutant                    // of a drawn change, only Name and Title
-	scenario       scenarios.Scenario // of a planted defect
-	change         *changes.Change    // nil for a planted defect
-	root           string             // of the source
-	monolith       bool               // the search begins on monolithd
+	mutants.Mutant                 // of a drawn change, only Name and Title
+	scenario       runner.Scenario // of a planted defect
+	change         *changes.Change // nil for a planted defect
+	root           string          // of the source
+	monolith       bool            // the search begins on monolithd
 }
 
 func plantedDefects(chosen []mutants.Mutant) (all []defect, err error) {
@@ -73,7 +73,7 @@ func drawnDefects(ctx context.Context, f mutantsFlags) (all []defect, err error)
 // searcher searches for defects on servers that all of them share.
 type searcher struct {
 	flags mutantsFlags
-	infra *scenarios.InfraLauncher
+	infra *runner.InfraLauncher
 
 	mu      sync.Mutex // guards what follows
 	out     io.Writer
@@ -211,7 +211,7 @@ func (s *searcher) planted(ctx context.Context, d defect, dir string, r *searchR
 		return err
 	}
 	defer func() { _ = os.RemoveAll(work) }()
-	cfg := scenarios.InfraConfig{Monolith: d.monolith, Env: envOf(d.Mutant), Progress: func(string, string) {}}
+	cfg := runner.InfraConfig{Monolith: d.monolith, Env: envOf(d.Mutant), Progress: func(string, string) {}}
 	var build ran.Build
 	if d.change == nil {
 		cfg.Overlay, err = d.Overlay(d.root, work)

@@ -18,11 +18,11 @@ import (
 	"golang.org/x/term"
 
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 	"mailproof/reports"
-	"mailproof/scenarios"
 )
 
 const (
@@ -115,11 +115,11 @@ type progress struct {
 
 type variantProgress struct {
 	id             string // "kill-mid-send/at-most-once"
-	status         scenarios.Status
+	status         runner.Status
 	began, printed time.Time
 }
 
-func newProgress(out io.Writer, chosen []scenarios.Scenario) *progress {
+func newProgress(out io.Writer, chosen []runner.Scenario) *progress {
 	p := &progress{out: out, screen: terminal(out), began: time.Now(), printed: time.Now(), servers: map[string]string{}}
 	for _, s := range chosen {
 		p.total += len(s.Variants)
@@ -202,16 +202,16 @@ func (p *progress) Server(server, state string) {
 	p.detailLocked("%s %s", server, state)
 }
 
-func (p *progress) Begin(_, _ int, s scenarios.Scenario, v scenarios.Variant) {
+func (p *progress) Begin(_, _ int, s runner.Scenario, v runner.Variant) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	id := variantID(s.Name, v.Name())
-	p.running = append(p.running, &variantProgress{id: id, began: time.Now(), status: scenarios.Status{Phase: "start"}})
+	p.running = append(p.running, &variantProgress{id: id, began: time.Now(), status: runner.Status{Phase: "start"}})
 	p.detailLocked("%s: %s", id, s.Title)
 }
 
 // Status comes a few times per second.
-func (p *progress) Status(s scenarios.Status) {
+func (p *progress) Status(s runner.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, r := range p.running {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/harness/runner"
 	"mailproof/scenarios"
 )
 
@@ -26,7 +27,7 @@ func phaseWords(phase string) string {
 }
 
 // describe gives no total of bookings, because many workloads end with their faults.
-func describe(s scenarios.Status, verbose bool) string {
+func describe(s runner.Status, verbose bool) string {
 	words := []string{phaseWords(s.Phase)}
 	if s.Injections > 0 && s.Phase == "faults" {
 		words[0] = fmt.Sprintf("%s %d/%d", s.Fault, s.Injected, s.Injections)
@@ -45,7 +46,7 @@ func describe(s scenarios.Status, verbose bool) string {
 }
 
 // expected estimates how long the scenarios take on an idle machine.
-func expected(chosen []scenarios.Scenario) time.Duration {
+func expected(chosen []runner.Scenario) time.Duration {
 	var shared, longest, alone, waits, start time.Duration
 	for _, s := range chosen {
 		switch all := s.Expect * time.Duration(len(s.Variants)); {
@@ -60,7 +61,7 @@ func expected(chosen []scenarios.Scenario) time.Duration {
 	if !scenarios.NeedPostgresOnly(chosen) {
 		start = startExpected
 	}
-	atOnce := min(variantsAtOnce, max(1, 1.3*scenarios.MachineCores()))
+	atOnce := min(variantsAtOnce, max(1, 1.3*runner.MachineCores()))
 	return start + max(max(time.Duration(float64(shared)/atOnce), longest)+alone, waits)
 }
 

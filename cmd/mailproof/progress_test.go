@@ -11,13 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/scenarios"
 )
 
-func twoVariants() scenarios.Scenario {
-	return scenarios.Scenario{Name: "kill", Variants: []scenarios.Variant{{Policy: "at-most-once"}, {Policy: "at-least-once"}}}
+func twoVariants() runner.Scenario {
+	return runner.Scenario{Name: "kill", Variants: []runner.Variant{{Policy: "at-most-once"}, {Policy: "at-least-once"}}}
 }
 
 // logOfARun returns the lines of 15 s of start, 75 s of a variant and 15 s of clean-up.
@@ -25,7 +25,7 @@ func logOfARun(t *testing.T, verbose bool) string {
 	var out strings.Builder
 	synctest.Test(t, func(t *testing.T) {
 		s := twoVariants()
-		p := newProgress(&out, []scenarios.Scenario{s}).watch(t.Context(), verbose)
+		p := newProgress(&out, []runner.Scenario{s}).watch(t.Context(), verbose)
 		defer p.end()
 		p.Server("system", "building")
 		p.Server("kafka", "starting")
@@ -34,7 +34,7 @@ func logOfARun(t *testing.T, verbose bool) string {
 		p.changingStep(p.variants)
 		p.Begin(2, 2, s, s.Variants[0])
 		for range 75 {
-			p.Status(scenarios.Status{Scenario: s.Name, Policy: "at-most-once", Phase: "faults", Confirmed: 1456, Bookings: 6020})
+			p.Status(runner.Status{Scenario: s.Name, Policy: "at-most-once", Phase: "faults", Confirmed: 1456, Bookings: 6020})
 			time.Sleep(time.Second)
 		}
 		p.Done(summary.Scenario{Name: s.Name, Policy: "at-most-once", Verdict: verify.Pass, Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 7, Alerted: 2}})
@@ -65,7 +65,7 @@ func TestProgressInATerminalErasesOnlyItsOwnLines(t *testing.T) {
 	s := twoVariants()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	p := newProgress(&out, []scenarios.Scenario{s})
+	p := newProgress(&out, []runner.Scenario{s})
 	p.screen, p.interrupted = screen{live: true, width: 40}, ctx.Done()
 	frame := func() string {
 		out.Reset()

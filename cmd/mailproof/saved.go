@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/scenarios"
@@ -49,7 +50,7 @@ func resumable(dir string) (summary.Run, error) {
 		return saved, err
 	}
 	if saved.Format < summary.Format {
-		return saved, fmt.Errorf("an earlier release began this run: %w", scenarios.ErrOtherSystem)
+		return saved, fmt.Errorf("an earlier release began this run: %w", runner.ErrOtherSystem)
 	}
 	again, err := scenarios.EvaluateAgain(dir)
 	if err != nil {

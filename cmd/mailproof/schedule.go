@@ -15,9 +15,9 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/scenarios"
 	"mailproof/scenarios/search"
 )
 
@@ -36,11 +36,11 @@ func (f chaosFlags) runSchedule(cmd *cobra.Command, binary string) error {
 }
 
 // loadSchedule reads the schedule of a file. If that names a fault for applications, the error says so.
-func loadSchedule(file string) (scenarios.Schedule, error) {
-	schedule, err := scenarios.LoadSchedule(file)
-	unknown, isUnknown := errors.AsType[scenarios.UnknownFaultError](err)
+func loadSchedule(file string) (runner.Schedule, error) {
+	schedule, err := runner.LoadSchedule(file)
+	unknown, isUnknown := errors.AsType[runner.UnknownFaultError](err)
 	if isUnknown && slices.ContainsFunc(apptest.Faults(), func(f apptest.Fault) bool { return f.Name == unknown.Name }) {
-		err = fmt.Errorf("schedule %s: %w", file, scenarios.FaultOnlyIn(`"mailproof test"`, unknown.Name))
+		err = fmt.Errorf("schedule %s: %w", file, runner.FaultOnlyIn(`"mailproof test"`, unknown.Name))
 	}
 	return schedule, err
 }
@@ -51,7 +51,7 @@ func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers strin
 	if err != nil {
 		return usage(err)
 	}
-	if err := cmp.Or(schedule.CheckMemory(), scenarios.CheckTemplates(f.env, schedule.Notifications)); err != nil {
+	if err := cmp.Or(schedule.CheckMemory(), runner.CheckTemplates(f.env, schedule.Notifications)); err != nil {
 		return usage(fmt.Errorf("schedule %s: %w", f.schedule, err))
 	}
 	again := typed("--schedule", shellWord(f.schedule), "--overlay", f.overlay, "--env", f.env)
@@ -76,7 +76,7 @@ func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers strin
 			run.warnings = append(run.warnings, "--"+flag+" is ignored, because the schedule says what runs")
 		}
 	}
-	run.then = func(ctx context.Context, on scenarios.Launcher, dir string, sum *summary.Run, show *progress) error {
+	run.then = func(ctx context.Context, on runner.Launcher, dir string, sum *summary.Run, show *progress) error {
 		if !f.shrinkSchedule || sum.Verdict != verify.Fail {
 			return nil
 		}
@@ -88,6 +88,6 @@ func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers strin
 		show.line("%srun it again: %s", story, f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)))
 		return err
 	}
-	_, err = runScenarios(cmd.Context(), binary, run, []scenarios.Scenario{scenario}, cmd.OutOrStdout())
+	_, err = runScenarios(cmd.Context(), binary, run, []runner.Scenario{scenario}, cmd.OutOrStdout())
 	return err
 }

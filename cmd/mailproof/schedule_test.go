@@ -13,13 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest"
+	"mailproof/harness/runner"
 	"mailproof/scenarios"
 )
 
 func TestAnEnvThatNoServiceReadsGetsAWarning(t *testing.T) {
 	t.Parallel()
 	env := []string{"NOTIFYD_TICKET_PREFECH=50", "MONOLITHD_LEASE=1m", "NOTIFYD_LEASE=1m", "NOTIFYD_SMTP_TLS=starttls", "GOGC=50"}
-	warnings := ignoredEnv(env, []scenarios.Scenario{{}})
+	warnings := ignoredEnv(env, []runner.Scenario{{}})
 	require.Len(t, warnings, 2)
 	require.Contains(t, warnings[0], `did you mean "NOTIFYD_TICKET_PREFETCH"?`)
 	require.Contains(t, warnings[1], "MONOLITHD_LEASE")
@@ -61,7 +62,7 @@ func TestAScheduleWithAFaultForApplicationsIsRefusedWithItsOwner(t *testing.T) {
 		return err
 	}
 	for _, f := range apptest.Faults() {
-		if !slices.Contains(scenarios.ScheduledFaults(false), f.Name) {
+		if !slices.Contains(runner.ScheduledFaults(false), f.Name) {
 			require.ErrorContains(t, load(f.Name), "mine.json: a schedule cannot use the fault "+f.Name)
 		}
 	}

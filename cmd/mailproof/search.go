@@ -17,16 +17,16 @@ import (
 	"mailproof/apptest"
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
 	"mailproof/internal/visible"
-	"mailproof/scenarios"
 	"mailproof/scenarios/search"
 )
 
 // schedulesAtOnce is how many schedules run in parallel. A run mostly waits, and needs 0.6 cores on average.
-func schedulesAtOnce() int { return min(3, max(1, int(scenarios.MachineCores()/0.59))) }
+func schedulesAtOnce() int { return min(3, max(1, int(runner.MachineCores()/0.59))) }
 
 // shrinkFor is the default of --shrink.
 const shrinkFor = 5 * time.Minute
@@ -179,7 +179,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	}
 	show.warn(envWarnings(f.env, services))
 	show.line("seed %d, %s, folder %s", f.seed, f.extent(), dir)
-	cfg := scenarios.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == monolith, Overlay: f.overlay, Env: f.env}
+	cfg := runner.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == monolith, Overlay: f.overlay, Env: f.env}
 	cfg.NoJoinDelay = true // each schedule starts the system anew
 	var code *countedCode
 	if f.coverage {
@@ -190,7 +190,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 		defer code.remove()
 	}
 	show.changingStep(show.starting)
-	infra, err := scenarios.StartInfra(ctx, cfg)
+	infra, err := runner.StartInfra(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -258,7 +258,7 @@ func (f searchFlags) folder() (string, error) {
 }
 
 // search searches on servers that run already. The result is whole also after an error.
-func (f searchFlags) search(ctx context.Context, binary string, on scenarios.Launcher, dir string, coverage search.Coverage, show *progress) (*summary.Search, error) {
+func (f searchFlags) search(ctx context.Context, binary string, on runner.Launcher, dir string, coverage search.Coverage, show *progress) (*summary.Search, error) {
 	began := time.Now()
 	s := search.New(on)
 	s.Monolith = f.target == monolith
@@ -324,7 +324,7 @@ func (f chaosFlags) searchedServices() []string {
 
 // searchAfter returns what "chaos --search" does after the scenarios, whatever their verdict is.
 func (f chaosFlags) searchAfter(binary string) afterScenarios {
-	return func(ctx context.Context, on scenarios.Launcher, runDir string, sum *summary.Run, show *progress) error {
+	return func(ctx context.Context, on runner.Launcher, runDir string, sum *summary.Run, show *progress) error {
 		if !sum.Search.Left { // a resumed run has it
 			return nil
 		}

@@ -11,9 +11,9 @@ import (
 	"slices"
 
 	"mailproof/cmd/mailproof/internal/ran"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/reports"
-	"mailproof/scenarios"
 )
 
 // The files of "search --coverage", beside the report.
@@ -29,7 +29,7 @@ type countedCode struct {
 }
 
 // countCode changes cfg, so that the services of a target count which of their statements run.
-func countCode(ctx context.Context, target string, cfg *scenarios.InfraConfig) (*countedCode, error) {
+func countCode(ctx context.Context, target string, cfg *runner.InfraConfig) (*countedCode, error) {
 	source, err := ran.List(ctx, target != monolith, target != pipeline)
 	if err != nil {
 		return nil, fmt.Errorf("--coverage: %w", err)

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/targets/settings"
 	"mailproof/internal/spelling"
 	"mailproof/internal/visible"
-	"mailproof/scenarios"
 )
 
 // servicesOf returns the programs of a value of --target.
@@ -37,7 +37,7 @@ func envWarnings(env, services []string) (warnings []string) {
 }
 
 // ignoredEnv names each --env that has no effect on the scenarios, or on further services.
-func ignoredEnv(env []string, chosen []scenarios.Scenario, services ...string) (warnings []string) {
+func ignoredEnv(env []string, chosen []runner.Scenario, services ...string) (warnings []string) {
 	for _, s := range chosen {
 		if s.System.Monolith {
 			services = append(services, servicesOf(monolith)...)

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -37,9 +37,9 @@ func finding(verdicts ...verify.Verdict) Scenario {
 		runs++
 		switch verdicts[runs-1] {
 		case verify.Fail:
-			env.findings.breach("on-time", "", "planted")
+			env.Findings.Breach("on-time", "", "planted")
 		case verify.Invalid, verify.Undecided, verify.HarnessError:
-			env.findings.find(verdicts[runs-1], "on-time", "", "planted")
+			env.Findings.find(verdicts[runs-1], "on-time", "", "planted")
 		}
 		return nil
 	}
@@ -61,7 +61,7 @@ func TestAVariantWithoutAVerdictRunsAgainAlone(t *testing.T) {
 			require.Len(t, seen.all, len(runs)+1)
 			require.Equal(t, []string{"other"}, seen.beside["finding"], "only its first run has company")
 			require.NoError(t, reports.Write(dir, sum))
-			again, err := EvaluateAgain(dir)
+			again, err := evaluateAgain(dir)
 			require.NoError(t, err)
 			for _, sum := range []summary.Run{sum, again} {
 				require.Equal(t, runs[len(runs)-1], sum.Verdict, "%v", sum.Scenarios)
@@ -110,7 +110,7 @@ func TestTheEvidenceOfTheFirstRunIsEvaluatedAgainToo(t *testing.T) {
 	sum, _ := runAll(t, dir, nil, finding(verify.Invalid, verify.Pass), named("other", 200))
 	require.NoError(t, reports.Write(dir, sum))
 	require.NoError(t, os.Remove(filepath.Join(dir, sum.Scenarios[0].First.Dir, evidence.FileName)))
-	again, err := EvaluateAgain(dir)
+	again, err := evaluateAgain(dir)
 	require.NoError(t, err)
 	require.Equal(t, verify.HarnessError, again.Verdict)
 }
@@ -121,7 +121,7 @@ func TestTheSearchIsPartOfTheVerdict(t *testing.T) {
 		sum, _ := runAll(t, dir, func(r *Runner) { r.Earlier.Search = &summary.Search{Verdict: v} }, named("only", 20))
 		require.Equal(t, v, sum.Verdict)
 		require.NoError(t, reports.Write(dir, sum))
-		again, err := EvaluateAgain(dir)
+		again, err := evaluateAgain(dir)
 		require.NoError(t, err)
 		require.Equal(t, v, again.Verdict)
 	}

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func snapshotOf(t *testing.T, read func(*changeLog) evidence.Final) (evidence.Fi
 	defer func() { _ = journal.Close() }()
 	log := &changeLog{record: func(evidence.Record) {}}
 	x := &variantRun{
-		runner: &Runner{}, scenario: Scenario{System: fast()}, journal: journal, rested: true,
+		runner: &Runner{}, scenario: Scenario{System: FastSystem()}, journal: journal, rested: true,
 		clock: func() int64 { return time.Now().UnixNano() },
 		env:   &Env{changes: log, Target: &scriptedFinal{read: func() evidence.Final { return read(log) }}},
 	}
@@ -39,7 +39,7 @@ func snapshotOf(t *testing.T, read func(*changeLog) evidence.Final) (evidence.Fi
 }
 
 func TestSnapshotWaitsForTheSweepersAlert(t *testing.T) {
-	for alerts, after := range []time.Duration{time.Hour, fast().SweepGrace} {
+	for alerts, after := range []time.Duration{time.Hour, FastSystem().SweepGrace} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			final, _ := snapshotOf(t, func(*changeLog) (f evidence.Final) {
@@ -65,49 +65,4 @@ func TestSnapshotOfASystemThatKeepsChangingIsUndecided(t *testing.T) {
 		require.Len(t, found, 1)
 		require.Equal(t, verify.Undecided, found[0].Verdict)
 	})
-}
-
-func TestABusySystemMayStillDoWhatIsMissing(t *testing.T) {
-	for busy, want := range map[bool]verify.Verdict{false: verify.Fail, true: verify.Undecided} {
-		h := &evidence.History{
-			Meta:   &evidence.Meta{MaxAttempts: 1},
-			Ops:    []evidence.Op{{Name: "confirm", Key: "k", Outcome: evidence.OpOK}},
-			Faults: []evidence.Fault{{Name: "rewind", Count: 200}, {Name: "old-events", Count: 1}},
-			Final:  &evidence.Final{Busy: busy, Rows: []evidence.MailState{{Key: "k", State: "pending"}}},
-		}
-		for _, name := range []string{"exact-attempts", "absorbed", eventsAreAlerted, "parked-and-alerted", "unknown-is-resolved"} {
-			require.Equal(t, want, runChecks(h, nil, name)[0].Verdict, name)
-		}
-		h.Attempts = []evidence.Attempt{{Key: "k"}, {Key: "k"}}
-		require.Equal(t, verify.Fail, runChecks(h, nil, "exact-attempts")[0].Verdict, "one too many")
-	}
-}
-
-// changingRow reports "sent", and its row takes the next state at that moment.
-type changingRow struct {
-	crashable
-	state, next string
-}
-
-func (*changingRow) Key(string, int) string { return "k" }
-
-func (c *changingRow) States(context.Context) (map[string]string, error) {
-	return map[string]string{"k": c.state}, nil
-}
-
-func (c *changingRow) ReportedStatus(context.Context, string) (string, error) {
-	c.state = c.next
-	return "sent", nil
-}
-
-func TestAReportedStatusIsComparedWithTheCurrentRow(t *testing.T) {
-	for failures, next := range []string{"sent", "dead"} {
-		synctest.Test(t, func(t *testing.T) {
-			var found runnerFindings
-			s := &crashCase{customers: []Booking{{}}, run: &crashRun{env: &Env{}, target: &changingRow{state: "sending", next: next}}}
-			s.run.env.findings = &found
-			require.NoError(t, s.checkReported(t.Context()))
-			require.Len(t, found.Findings, failures)
-		})
-	}
 }

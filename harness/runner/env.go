@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -48,10 +48,10 @@ type Env struct {
 	Stored func() int
 	// States tells when an email enters a state.
 	States *states
-	// findings takes what a fault found that no history shows. Not safe for concurrent use.
-	findings *runnerFindings
+	// Findings takes what a fault found that no history shows. Not safe for concurrent use.
+	Findings *Findings
 	// Missed adds a time limit that was missed.
-	Missed func(missedLimit)
+	Missed func(MissedLimit)
 	// Evidence ends the collectors and returns what they hold that has not
 	// been recorded yet: the mail server's ledger, the write-ahead log.
 	Evidence func(ctx context.Context) ([]evidence.Record, error)
@@ -68,10 +68,10 @@ type Env struct {
 	changes  *changeLog // may be nil
 	log      *faults.ProviderLog
 	reader   *logReader // may be nil
-	webhooks *faults.Webhooks
+	Webhooks *faults.Webhooks
 	tokens   *faults.Tokens
-	sms      faults.WatchedMailServer
-	backup   faults.WatchedMailServer       // only with [System.Backup]
+	SMS      faults.WatchedMailServer
+	Backup   faults.WatchedMailServer       // only with [System.Backup]
 	kept     func(row int64) ([]byte, bool) // the email of a row of the ledger
 }
 
@@ -91,22 +91,22 @@ func (env *Env) Site() faults.Site {
 		desk = t.Desk()
 	}
 	var mailTopic string
-	if t, ok := env.Target.(inner); ok {
+	if t, ok := env.Target.(TopicTarget); ok {
 		mailTopic = t.MailTopic()
 	}
 	return faults.Site{
 		Mail: env.Mail, Stack: env.Stack, Proxies: env.Proxies, Monolith: env.System.Monolith,
 		Sender: env.Sender(), Front: env.Process("bookingd-1"),
 		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env}, CancelLatest: env.cancelLatest,
-		Log: env.log, Webhooks: env.webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
-		SMS: env.sms, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe, Cancellers: env.cancellers,
+		Log: env.log, Webhooks: env.Webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
+		SMS: env.SMS, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe, Cancellers: env.cancellers,
 		Desk: desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens, MailTopic: mailTopic,
 		SubmitTwice: env.submitTwice, RepeatCancellations: env.repeatCancellations,
 	}
 }
 
-// outage builds a fault of the catalogue. A run with any other name is invalid.
-func (env *Env) outage(name string, p faults.Params) faults.Outage {
+// Outage builds a fault of the catalogue. A run with any other name is invalid.
+func (env *Env) Outage(name string, p faults.Params) faults.Outage {
 	k, _ := faults.Find(faults.BuiltIn, name)
 	if k.Make == nil {
 		return faults.Outage{Title: name, Unavailable: errors.New("the catalogue cannot build it")}
@@ -115,7 +115,7 @@ func (env *Env) outage(name string, p faults.Params) faults.Outage {
 }
 
 // Rand is the stream of random numbers for one purpose of this variant.
-func (env *Env) Rand(purpose string) *rand.Rand { return rng(env.Seed, env.Scenario, purpose) }
+func (env *Env) Rand(purpose string) *rand.Rand { return NewRand(env.Seed, env.Scenario, purpose) }
 
 // Process is the target's process of that name; nil when it has none.
 func (env *Env) Process(name string) targets.Process {

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -18,7 +18,7 @@ import (
 
 // CheckTable returns the checks that a scenario can name beside those of package verify. found holds
 // what was measured while the system ran, and receives what the checks measure.
-type CheckTable func(found *runnerFindings) []verify.Checker
+type CheckTable func(found *Findings) []verify.Checker
 
 // Evaluator evaluates saved evidence.
 type Evaluator struct {
@@ -28,7 +28,7 @@ type Evaluator struct {
 	Checks CheckTable
 }
 
-func (ev Evaluator) checkers(found *runnerFindings) []verify.Checker {
+func (ev Evaluator) checkers(found *Findings) []verify.Checker {
 	if ev.Checks == nil {
 		return nil
 	}
@@ -41,8 +41,8 @@ func (ev Evaluator) checkers(found *runnerFindings) []verify.Checker {
 func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 	h, loadErr := evidence.Load(filepath.Join(dir, evidence.FileName))
 	found, foundErr := loadRunnerFindings(dir)
-	history, historyErr := fingerprint(filepath.Join(dir, evidence.FileName))
-	runner, runnerErr := fingerprint(filepath.Join(dir, runnerFile))
+	history, historyErr := Fingerprint(filepath.Join(dir, evidence.FileName))
+	own, runnerErr := Fingerprint(filepath.Join(dir, runnerFile))
 	if err := cmp.Or(loadErr, foundErr, historyErr, runnerErr); err != nil {
 		return summary.Scenario{}, err
 	}
@@ -54,13 +54,13 @@ func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 	result := summary.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
-		Outcomes: checked.Outcomes, Marketing: checked.Marketing, PostfixLog: found.postfixLog, Overtaken: found.overtaken,
-		Measured: found.Measured, Headline: found.headline, P95: found.p95, Dir: filepath.Base(dir), Evidence: history, Runner: runner,
+		Outcomes: checked.Outcomes, Marketing: checked.Marketing, PostfixLog: found.PostfixLog, Overtaken: found.Overtaken,
+		Measured: found.Measured, Headline: found.Headline, P95: found.P95, Dir: filepath.Base(dir), Evidence: history, Runner: own,
 	}
-	if checked.Marketing.Confirmed >= floodMails {
+	if checked.Marketing.Confirmed >= FloodMails {
 		result.Flood = floodFigure(e)
 	}
-	for _, f := range found.withVerdicts(e) {
+	for _, f := range found.WithVerdicts(e) {
 		result.Verdict = verify.Worse(result.Verdict, f.Verdict)
 		result.Findings = append(result.Findings, f)
 		for i := range result.Invariants {
@@ -83,7 +83,7 @@ func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 		tooSlow(&result, why)
 	}
 	summary.FromHistory(h, &result)
-	result.Seconds = seconds(h.End - h.Start)
+	result.Seconds = Seconds(h.End - h.Start)
 	if exists(filepath.Join(dir, ScheduleFile)) {
 		result.Schedule = ScheduleFile
 	}
@@ -226,8 +226,8 @@ func noEvidence(sc *summary.Scenario, format string, args ...any) {
 	})
 }
 
-// fingerprint is the SHA-256 of a file, in hexadecimal digits.
-func fingerprint(path string) (string, error) {
+// Fingerprint is the SHA-256 of a file, in hexadecimal digits.
+func Fingerprint(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", fmt.Errorf("fingerprint of a file: %w", err)

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"maps"
@@ -21,5 +21,5 @@ func hasEvidenceSource(system System, launcher Launcher) bool {
 			return true
 		}
 	}
-	return system.postfixLog
+	return system.PostfixLog
 }

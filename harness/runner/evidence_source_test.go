@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"testing"
@@ -9,8 +9,8 @@ import (
 func TestOnlyALogReaderOrAProvidersWebhookIsASourceOfEvidence(t *testing.T) {
 	t.Parallel()
 	withEnv := func(assignments ...string) Launcher { return newLauncher(InfraConfig{Env: assignments}) }
-	require.False(t, hasEvidenceSource(notifydDefaults(), withEnv("NOTIFYD_EMAIL_WEBHOOK_PASSWORD=x", "NOTIFYD_SES_WEBHOOK_PASSWORD=")))
-	require.True(t, hasEvidenceSource(System{postfixLog: true}, withEnv()))
+	require.False(t, hasEvidenceSource(NotifydDefaults(), withEnv("NOTIFYD_EMAIL_WEBHOOK_PASSWORD=x", "NOTIFYD_SES_WEBHOOK_PASSWORD=")))
+	require.True(t, hasEvidenceSource(System{PostfixLog: true}, withEnv()))
 	require.True(t, hasEvidenceSource(System{}, withEnv("MONOLITHD_MAILGUN_WEBHOOK_KEY=x")))
-	require.True(t, hasEvidenceSource(System{Env: scheduledKind(faultReports).Settings}, nil))
+	require.True(t, hasEvidenceSource(System{Env: scheduledKind(FaultReports).Settings}, nil))
 }

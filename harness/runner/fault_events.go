@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -12,16 +12,16 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// inner is a target whose topics and queues can be reached.
-type inner interface {
+// TopicTarget is a target whose topics and queues can be reached.
+type TopicTarget interface {
 	Topic() string
 	MailTopic() string
 	ProduceRecord(ctx context.Context, topic, key, value string) error
 	PublishMalformed(ctx context.Context, m amqp091.Publishing) error
 }
 
-// bookingEvent and mailEvent return what a service writes.
-func bookingEvent() map[string]any {
+// BookingEvent and MailEvent return what a service writes.
+func BookingEvent() map[string]any {
 	return map[string]any{
 		"event_id": "0198c5a2-7c1e-7000-8000-000000000000", "event_type": "BookingConfirmed", "occurred_at": time.Now(),
 		"booking_id": "malformed", "generation": 1, "dedupe_key": "ticket:malformed", "version": 1,
@@ -29,14 +29,14 @@ func bookingEvent() map[string]any {
 	}
 }
 
-func mailEvent() map[string]any {
-	e := bookingEvent()
+func MailEvent() map[string]any {
+	e := BookingEvent()
 	e["event_type"], e["schema"] = "EmailSent", 1
 	return e
 }
 
-// noise returns n letters that no database compresses.
-func noise(r *rand.Rand, n int) string {
+// Noise returns n letters that no database compresses.
+func Noise(r *rand.Rand, n int) string {
 	text := make([]byte, n)
 	for i := range text {
 		text[i] = byte('a' + r.IntN(26))
@@ -44,9 +44,9 @@ func noise(r *rand.Rand, n int) string {
 	return string(text)
 }
 
-// malformedRecords returns records that differ from a valid one in one place, and others. None can be
+// MalformedRecords returns records that differ from a valid one in one place, and others. None can be
 // decoded and stored.
-func malformedRecords(r *rand.Rand, valid map[string]any) []string {
+func MalformedRecords(r *rand.Rand, valid map[string]any) []string {
 	records := []string{
 		"not JSON at all", "", "\xff\xfe\x00", "null", "[]", "{}", `"ticket"`, "1e400",
 		strings.Repeat(`{"data":`, 20_000), `{"event_id":"e3","event_type":"BookingConfirmed","version":1,"booking_id":"b","data":{`,
@@ -59,13 +59,13 @@ func malformedRecords(r *rand.Rand, valid map[string]any) []string {
 		field string
 		value any
 	}{
-		{"event_id", noise(r, 200_000)}, // fits a row, and no message
+		{"event_id", Noise(r, 200_000)}, // fits a row, and no message
 		{"event_id", "e\x00"},
 		{"event_id", 7},
-		{"dedupe_key", noise(r, 8<<10)}, // fits a row, and no index
+		{"dedupe_key", Noise(r, 8<<10)}, // fits a row, and no index
 		{"dedupe_key", "ticket:\x00"},
 		{"dedupe_key", ""},
-		{"booking_id", noise(r, 8<<10)},
+		{"booking_id", Noise(r, 8<<10)},
 		{"booking_id", "b\x00"},
 		{"generation", int64(1) << 31},
 		{"generation", json.Number("1e400")},
@@ -95,36 +95,36 @@ func encode(v any) string {
 	return string(body)
 }
 
-// malformedMessages returns messages that name no row.
-func malformedMessages(r *rand.Rand) []amqp091.Publishing {
-	absent := func() []byte { return fmt.Appendf(nil, `{"notificationId":%q}`, drawUUID(r)) }
+// MalformedMessages returns messages that name no row.
+func MalformedMessages(r *rand.Rand) []amqp091.Publishing {
+	absent := func() []byte { return fmt.Appendf(nil, `{"notificationId":%q}`, DrawUUID(r)) }
 	return []amqp091.Publishing{
 		{MessageId: "\x00", Body: []byte("not JSON")},
 		{MessageId: "nul \x00 in the id", Body: absent()},
-		{MessageId: noise(r, 255), Body: []byte("{}")},
+		{MessageId: Noise(r, 255), Body: []byte("{}")},
 		{MessageId: "\xff\xfe"},
 		{Body: []byte(`{"notificationId":"\u0000"}`)},
 		{Body: []byte(`{"notificationId":"00000000-0000-0000-0000-000000000000"}`)},
-		{Body: absent(), Headers: amqp091.Table{"x-event-id": "\x00", "x-attempt": "many", "x-reason": noise(r, 8<<10)}},
-		{Body: []byte(noise(r, 100<<10))},
+		{Body: absent(), Headers: amqp091.Table{"x-event-id": "\x00", "x-attempt": "many", "x-reason": Noise(r, 8<<10)}},
+		{Body: []byte(Noise(r, 100<<10))},
 		{Body: absent(), ContentType: "text/\x00", Type: "\x1b[2J", Priority: 255, Timestamp: time.Unix(1<<40, 0)},
 	}
 }
 
-// oldEvent confirms a booking two days late: its email may not be sent any more (A2-13).
-func (env *Env) oldEvent(ctx context.Context, n int) (string, error) {
-	id, event, topic := fmt.Sprint("old-", n), bookingEvent(), env.Target.(inner)
+// ConfirmLate confirms a booking two days late: its email may not be sent any more (A2-13).
+func (env *Env) ConfirmLate(ctx context.Context, n int) (string, error) {
+	id, event, topic := fmt.Sprint("old-", n), BookingEvent(), env.Target.(TopicTarget)
 	event["event_id"], event["booking_id"], event["dedupe_key"] = id, id, env.Target.Key(id, 1)
 	event["occurred_at"] = time.Now().Add(-48 * time.Hour)
-	if err := env.Target.(repeater).Book(ctx, id, "old@customers.test"); err != nil {
+	if err := env.Target.(Repeater).Book(ctx, id, "old@customers.test"); err != nil {
 		return "", err
 	}
 	return "events", topic.ProduceRecord(ctx, topic.Topic(), id, encode(event))
 }
 
-// repeater is a target that can put a booking's events on the topic by hand; the
+// Repeater is a target that can put a booking's events on the topic by hand; the
 // pipeline is one.
-type repeater interface {
+type Repeater interface {
 	Book(ctx context.Context, booking, recipient string) error
 	RepeatConfirm(ctx context.Context, booking string, foreign bool) error
 	CancelOvertakes(ctx context.Context, booking, recipient string) error

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -18,22 +18,22 @@ import (
 const (
 	paramTitle    = "title"
 	paramVariant  = "cell" // the variant's name, where that is not the policy
-	paramWaiting  = "marketing-waiting"
-	paramP95Limit = "p95-limit"
+	ParamWaiting  = "marketing-waiting"
+	ParamP95Limit = "p95-limit"
 )
 
 // runnerFile holds what only the runner can know, beside the history.
 const runnerFile = "runner.json"
 
-// runnerFindings is what the runner itself found and measured: whether the system
+// Findings is what the runner itself found and measured: whether the system
 // became idle, whether the arrivals were made, whether the harness failed. It is saved
 // with the evidence, so a later evaluation gives the same verdict.
-type runnerFindings struct {
+type Findings struct {
 	Findings []verify.Finding      `json:"findings,omitempty"`
 	Measured []summary.Measurement `json:"measured,omitempty"`
 	// Missed are time limits that were missed while the system ran. Their verdict
 	// depends on the machine, so it is found once the history is whole.
-	Missed []missedLimit `json:"missed_limits,omitempty"`
+	Missed []MissedLimit `json:"missed_limits,omitempty"`
 	// Timeouts get their verdict then too.
 	Timeouts []timeout `json:"timeouts,omitempty"`
 	// StallAtStop is [evidence.Machine.Stall] for the time after the history, in which the system was stopped.
@@ -43,14 +43,14 @@ type runnerFindings struct {
 	// Warnings name the faults of a schedule whose state never came.
 	Warnings []string `json:"warnings,omitempty"`
 
-	headline   string              // see [summary.Scenario.Headline]; a check sets it
-	p95        *summary.TicketP95  // a check sets it too
-	postfixLog *summary.PostfixLog // and this
-	overtaken  int                 // and [summary.Scenario.Overtaken]
+	Headline   string              `json:"-"` // see [summary.Scenario.Headline]; a check sets it
+	P95        *summary.TicketP95  `json:"-"` // a check sets it too
+	PostfixLog *summary.PostfixLog `json:"-"` // and this
+	Overtaken  int                 `json:"-"` // and [summary.Scenario.Overtaken]
 }
 
-// missedLimit is a time limit that ran from From and was still missed at To.
-type missedLimit struct {
+// MissedLimit is a time limit that ran from From and was still missed at To.
+type MissedLimit struct {
 	From      int64  `json:"from"`
 	To        int64  `json:"to"`
 	Invariant string `json:"invariant"`
@@ -59,20 +59,20 @@ type missedLimit struct {
 }
 
 // find reports what is no failure of the system.
-func (o *runnerFindings) find(v verify.Verdict, invariant, key, text string) {
+func (o *Findings) find(v verify.Verdict, invariant, key, text string) {
 	o.Findings = append(o.Findings, verify.NoFailure(verify.Finding{Invariant: invariant, Key: key, Text: text}, v))
 }
 
-// breach reports a failure that no timeout and no slowness can explain.
-func (o *runnerFindings) breach(invariant, key, text string) {
+// Breach reports a failure that no timeout and no slowness can explain.
+func (o *Findings) Breach(invariant, key, text string) {
 	o.Findings = append(o.Findings, verify.Finding{Invariant: invariant, Verdict: verify.Fail, Key: key, Text: text})
 }
 
-func (o *runnerFindings) miss(m missedLimit) { o.Missed = append(o.Missed, m) }
+func (o *Findings) miss(m MissedLimit) { o.Missed = append(o.Missed, m) }
 
-// withVerdicts returns all findings, with the verdict of each missed time limit and the
+// WithVerdicts returns all findings, with the verdict of each missed time limit and the
 // timeline of the first emails.
-func (o *runnerFindings) withVerdicts(e *verify.Evidence) []verify.Finding {
+func (o *Findings) WithVerdicts(e *verify.Evidence) []verify.Finding {
 	all := slices.Clone(o.Findings)
 	for _, m := range o.Missed {
 		all = append(all, verify.Missed(e.History, verify.Finding{Invariant: m.Invariant, Key: m.Key, Text: m.Text}, m.From, m.To))
@@ -90,11 +90,11 @@ func (o *runnerFindings) withVerdicts(e *verify.Evidence) []verify.Finding {
 	return all
 }
 
-func (o *runnerFindings) measure(name string, value float64, unit, note string) {
+func (o *Findings) Measure(name string, value float64, unit, note string) {
 	o.Measured = append(o.Measured, summary.Measurement{Name: name, Value: value, Unit: unit, Note: note})
 }
 
-func (o *runnerFindings) save(dir string) error {
+func (o *Findings) save(dir string) error {
 	body, err := json.MarshalIndent(o, "", "  ")
 	if err != nil {
 		return fmt.Errorf("the runner's findings: %w", err)
@@ -105,8 +105,8 @@ func (o *runnerFindings) save(dir string) error {
 	return nil
 }
 
-func loadRunnerFindings(dir string) (runnerFindings, error) {
-	var o runnerFindings
+func loadRunnerFindings(dir string) (Findings, error) {
+	var o Findings
 	body, err := os.ReadFile(filepath.Join(dir, runnerFile))
 	if err != nil {
 		return o, fmt.Errorf("the runner's findings: %w", err)

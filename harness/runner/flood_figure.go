@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"math"
@@ -12,7 +12,7 @@ import (
 // floodFigure measures the tickets that were confirmed while the campaign waited, those that a fault
 // touched included. It returns nil for a run without such tickets.
 func floodFigure(e *verify.Evidence) *summary.Flood {
-	asked, stopped := floodOps(e.History)
+	asked, stopped := FloodOps(e.History)
 	if asked == nil || stopped == nil {
 		return nil
 	}
@@ -26,11 +26,11 @@ func floodFigure(e *verify.Evidence) *summary.Flood {
 	if latency.N == 0 {
 		return nil
 	}
-	return &summary.Flood{Waiting: leastWaiting(e, asked.Return, stopped.Call), Tickets: latency}
+	return &summary.Flood{Waiting: LeastWaiting(e, asked.Return, stopped.Call), Tickets: latency}
 }
 
-// floodOps returns the acknowledged calls for the campaign as one, and the acknowledged stop.
-func floodOps(h *evidence.History) (asked, stopped *evidence.Op) {
+// FloodOps returns the acknowledged calls for the campaign as one, and the acknowledged stop.
+func FloodOps(h *evidence.History) (asked, stopped *evidence.Op) {
 	for i := range h.Ops {
 		switch o := &h.Ops[i]; {
 		case o.Outcome != evidence.OpOK:
@@ -48,9 +48,9 @@ func floodOps(h *evidence.History) (asked, stopped *evidence.Op) {
 	return asked, stopped
 }
 
-// leastWaiting is the smallest number of campaign emails that waited for their
+// LeastWaiting is the smallest number of campaign emails that waited for their
 // first claim at any moment of [from, to], by the log of their rows.
-func leastWaiting(e *verify.Evidence, from, to int64) int {
+func LeastWaiting(e *verify.Evidence, from, to int64) int {
 	waiting := 0
 	for _, key := range e.Keys {
 		m := e.Mails[key]

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"fmt"
@@ -39,13 +39,6 @@ func TestVariantsInTurnAreNoCompanyForEachOther(t *testing.T) {
 	require.Equal(t, []string{"finding", "other"}, seen.all)
 }
 
-func TestTheGateRunsTheVariantsOfAScenarioOneAfterAnother(t *testing.T) {
-	s := finding(verify.Pass, verify.Invalid, verify.Pass)
-	s.Variants = []Variant{atLeastOnce(), atMostOnce()}
-	sum, _ := runAll(t, t.TempDir(), nil, GateScenarios([]Scenario{s}, []Criterion{{Scenario: s.Name}})...)
-	require.Equal(t, verify.Invalid, sum.Verdict, "without company, there is no second try")
-}
-
 func TestOtherVariantsStartWhenTheTimedTicketsOfTheFirstHaveArrived(t *testing.T) {
 	for parallel, want := range map[int][]string{
 		1: {"tickets", "result of first", "other", "alone"},
@@ -53,9 +46,9 @@ func TestOtherVariantsStartWhenTheTimedTicketsOfTheFirstHaveArrived(t *testing.T
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			log := &callLog{}
-			places := []place{{scenario: Scenario{Name: "other"}}, {scenario: Scenario{Name: "alone", Alone: true}}, {scenario: Scenario{first: true}}}
+			places := []place{{scenario: Scenario{Name: "other"}}, {scenario: Scenario{Name: "alone", Alone: true}}, {scenario: Scenario{RunsFirst: true}}}
 			(&Runner{Parallel: parallel}).runAll(t.Context(), places, func(p place, c cues) {
-				if !p.scenario.first {
+				if !p.scenario.RunsFirst {
 					log.add(p.scenario.Name)
 					return
 				}

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -26,8 +26,8 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/provider"
+	"mailproof/harness/runner/internal/maillog"
 	"mailproof/harness/targets"
-	"mailproof/scenarios/internal/maillog"
 )
 
 // Launcher starts the environment of one variant: databases, a virtual host, a topic,
@@ -172,7 +172,7 @@ func (l *InfraLauncher) identify(same string) error {
 		paths = append(paths, l.binaries.Monolithd)
 	}
 	for _, path := range paths {
-		sum, err := fingerprint(path)
+		sum, err := Fingerprint(path)
 		if err != nil {
 			return err
 		}
@@ -319,17 +319,17 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		return nil, err
 	}
 	running := &Env{
-		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: l.stack, Proxies: c.proxies, log: c.log, webhooks: c.webhooks, tokens: c.tokens,
+		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: l.stack, Proxies: c.proxies, log: c.log, Webhooks: c.webhooks, tokens: c.tokens,
 		Restore: l.stack.Restore, Unready: c.target.Unready, changes: c.changes, reader: c.reader,
 		Attempts: func() int { return int(c.server.Totals().Rows) },
 		Stored:   func() int { return int(c.server.Totals().Stored) },
 		Evidence: c.evidence, Counted: func() map[string]int64 { return c.counted }, Close: c.close, kept: c.server.Mail,
 	}
 	if c.backup != nil {
-		running.backup, running.Stored = c.backup, func() int { return int(c.server.Totals().Stored + c.backup.Totals().Stored) }
+		running.Backup, running.Stored = c.backup, func() int { return int(c.server.Totals().Stored + c.backup.Totals().Stored) }
 	}
 	if c.sms != nil {
-		running.sms = c.sms
+		running.SMS = c.sms
 		running.Attempts = func() int { return int(c.server.Totals().Rows + c.sms.Totals().Rows) }
 	}
 	if c.pipeline != nil {
@@ -433,7 +433,7 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 		}
 		return err
 	}
-	opt := smtp.Options{Seed: c.spec.Seed, Mode: smtp.Plain, MaxConnections: c.spec.System.Connections, OverLimit: c.spec.System.overLimit, Rules: serviceTime(c.spec.System)}
+	opt := smtp.Options{Seed: c.spec.Seed, Mode: smtp.Plain, MaxConnections: c.spec.System.Connections, OverLimit: c.spec.System.OverLimit, Rules: serviceTime(c.spec.System)}
 	if c.spec.Variant.Deduplicating {
 		opt.Mode = smtp.DedupByKey
 	}
@@ -455,13 +455,13 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 	if err := c.requireToken(&opt, cfg); err != nil {
 		return err
 	}
-	if c.spec.System.bounceEmails {
+	if c.spec.System.BounceEmails {
 		cfg.Env["NOTIFYD_BOUNCE_ADDRESS"] = "tickets@example.test" // it opens the route
 		if err := c.passBounces(&opt); err != nil {
 			return err
 		}
 	}
-	if c.spec.System.postfixLog {
+	if c.spec.System.PostfixLog {
 		c.maillog = maillog.Attach(&opt)
 	}
 	server, err := smtp.Start(opt)

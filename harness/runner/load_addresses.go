@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"fmt"
@@ -26,12 +26,12 @@ func reachable(v Variant, address string) string {
 
 // planFor draws the workload of a variant, in which each address is [reachable].
 func (s Scenario) planFor(v Variant, seed uint64) (Plan, error) {
-	p, err := drawPlan(seed, s.Name, s.Load)
+	p, err := DrawPlan(seed, s.Name, s.Load)
 	if err != nil {
 		return Plan{}, err
 	}
 	if s.Adjust != nil {
-		s.Adjust(&p, rng(seed, s.Name, "adjust"))
+		s.Adjust(&p, NewRand(seed, s.Name, "adjust"))
 	}
 	p.DuringFaults = slices.Clone(p.DuringFaults) // those of a schedule are its own
 	for i, b := range p.DuringFaults {

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"math/rand/v2"
@@ -22,9 +22,16 @@ func TestOnlyCustomersAtResendKeepToASCII(t *testing.T) {
 			return recipients(plan.DuringFaults)
 		}
 		const notASCII = `[^\x00-\x7f]`
-		atResend := addresses(idempotentHTTP())
+		atResend := addresses(IdempotentHTTP())
 		require.NotRegexp(t, notASCII, atResend, s.Name)
 		require.Len(t, slices.Compact(slices.Sorted(slices.Values(atResend))), 400, s.Name)
-		require.Regexp(t, notASCII, addresses(atLeastOnce()), s.Name)
+		require.Regexp(t, notASCII, addresses(AtLeastOnce()), s.Name)
 	}
+}
+
+func recipients(bookings []Booking) (all []string) {
+	for _, b := range bookings {
+		all = append(all, b.Recipient)
+	}
+	return all
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	faultBacklog = "urgent-behind-backlog"
+	FaultBacklog = "urgent-behind-backlog"
 	// backlogEmails are asked for by so many callers at once. Half of the urgent ones come by Kafka.
 	backlogEmails, backlogCallers = 70, 10
 	urgentEmails                  = 6
@@ -20,14 +20,14 @@ const (
 
 // urgentBehindBacklog is [faults.Site.UrgentBehindBacklog].
 func (env *Env) urgentBehindBacklog(ctx context.Context, id, domain string) {
-	services := newClients(env.Target, evidence.Now, env.Record)
+	services := NewClients(env.Target, evidence.Now, env.Record)
 	ask := func(count int, name, domain string, urgent bool) {
 		var calls errgroup.Group
 		calls.SetLimit(backlogCallers)
 		for i := range count {
 			key := fmt.Sprintf("%s.%s-%d", id, name, i+1)
 			calls.Go(func() error {
-				services.notify(ctx, Notification{Key: key, To: key + "@" + domain, Urgent: urgent, Kafka: urgent && i%2 == 1}, "", 0)
+				services.Notify(ctx, Notification{Key: key, To: key + "@" + domain, Urgent: urgent, Kafka: urgent && i%2 == 1}, "", 0)
 				return nil
 			})
 		}
@@ -37,7 +37,7 @@ func (env *Env) urgentBehindBacklog(ctx context.Context, id, domain string) {
 	ask(urgentEmails, "urgent", "customers.test", true)
 	ctx, cancel := context.WithTimeout(ctx, whenBound)
 	defer cancel()
-	for sleep.For(ctx, pollEvery) {
+	for sleep.For(ctx, PollEvery) {
 		seen := map[string]bool{}
 		for _, a := range env.Mail.Ledger() {
 			if strings.HasPrefix(a.Recipient, id+".urgent-") {

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -11,16 +11,16 @@ import (
 
 // cancellers is [faults.Site.Cancellers]: one for each way of a cancellation.
 func (env *Env) cancellers(id, domain string) []faults.Canceller {
-	c, r := newClients(env.Target, evidence.Now, env.Record), env.Rand(id)
+	c, r := NewClients(env.Target, evidence.Now, env.Record), env.Rand(id)
 	named := func(name string, n Notification) Notification {
 		if n.Key, n.To = id+"."+name, id+"."+name+"@"+domain; n.SMS {
-			n.To = phoneNumber(0, r.IntN(1e7))
+			n.To = PhoneNumber(0, r.IntN(1e7))
 		}
 		return n
 	}
-	b := Booking{ID: drawUUID(r), Recipient: id + "@" + domain}
+	b := Booking{ID: DrawUUID(r), Recipient: id + "@" + domain}
 	if env.System.SMS {
-		c.target.(notifier).BySMS(b.ID, phoneNumber(0, r.IntN(1e7)), false)
+		c.target.(notifier).BySMS(b.ID, PhoneNumber(0, r.IntN(1e7)), false)
 	}
 	invoice := named("invoice", Notification{Kafka: true, OneBatch: true})
 	later := []Notification{
@@ -29,16 +29,16 @@ func (env *Env) cancellers(id, domain string) []faults.Canceller {
 	return []faults.Canceller{
 		{
 			Key: c.target.Key(b.ID, 1), Change: targets.BookingCancel(b.ID), Parks: true,
-			Cancel: func(ctx context.Context) { c.notify(ctx, invoice, b.ID, 0) },
+			Cancel: func(ctx context.Context) { c.Notify(ctx, invoice, b.ID, 0) },
 			Meanwhile: func(ctx context.Context) {
 				for _, n := range later {
-					c.notify(ctx, n, b.ID, 0)
+					c.Notify(ctx, n, b.ID, 0)
 				}
-				_ = c.step(ctx, b, Confirm, 1) // the history has what failed
+				_ = c.Step(ctx, b, Confirm, 1) // the history has what failed
 			},
 			Again: func(ctx context.Context) {
-				if c.step(ctx, b, Confirm, 1) == nil {
-					_ = c.step(ctx, b, Cancel, 1)
+				if c.Step(ctx, b, Confirm, 1) == nil {
+					_ = c.Step(ctx, b, Cancel, 1)
 				}
 			},
 		},
@@ -49,14 +49,14 @@ func (env *Env) cancellers(id, domain string) []faults.Canceller {
 }
 
 // canceller is a service that asks for a message, and gives its cancellation up after a few calls.
-func (c *clients) canceller(n Notification) faults.Canceller {
-	impatient := &clients{client: c.client, target: c.target}
-	impatient.calls = 3
-	asked := n.asked("")
+func (c *Clients) canceller(n Notification) faults.Canceller {
+	impatient := &Clients{Client: c.Client, target: c.target}
+	impatient.Calls = 3
+	asked := n.Request("")
 	return faults.Canceller{
 		Key: asked.DedupeKey(), Change: targets.RequestCancel(n.Key), Parks: n.Kafka,
 		Cancel: func(ctx context.Context) {
-			asked = n.asked("")
+			asked = n.Request("")
 			_ = c.notifyStep(ctx, asked, Confirm, 0) // the history has what failed
 			_ = impatient.notifyStep(ctx, asked, Cancel, 0)
 		},

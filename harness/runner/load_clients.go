@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// callTimeout bounds one call of a client; after it the outcome is unknown.
-	callTimeout = 5 * time.Second
-	// retryPause is a client's pause before it repeats an operation.
-	retryPause = 200 * time.Millisecond
+	// CallTimeout bounds one call of a client; after it the outcome is unknown.
+	CallTimeout = 5 * time.Second
+	// RetryPause is a client's pause before it repeats an operation.
+	RetryPause = 200 * time.Millisecond
 	// maxCalls of one client: two minutes of a system that does not answer, or 30 s of one that refuses.
 	maxCalls = 25
 	// topicTimeout bounds the wait for a booking's events, which a defective relay never publishes.
@@ -29,27 +29,27 @@ const (
 )
 
 // pauseAfter returns the pause after the n-th call, counted from 0.
-func pauseAfter(n int) time.Duration { return max(retryPause, time.Duration(n)*retryPause/2) }
+func pauseAfter(n int) time.Duration { return max(RetryPause, time.Duration(n)*RetryPause/2) }
 
-// client repeats an operation until it is acknowledged or refused, and records each call. An
+// Client repeats an operation until it is acknowledged or refused, and records each call. An
 // outcome that is unknown stays unknown in the history.
-type client struct {
+type Client struct {
 	clock   func() int64
 	record  func(evidence.Record)
-	calls   int           // after which it gives up
+	Calls   int           // after which it gives up
 	timeout time.Duration // of each call
 }
 
-// customer returns the client of a customer who books or cancels.
-func (env *Env) customer() client {
-	return client{clock: evidence.Now, record: env.Record, calls: maxCalls, timeout: callTimeout}
+// Customer returns the client of a customer who books or cancels.
+func (env *Env) Customer() Client {
+	return Client{clock: evidence.Now, record: env.Record, Calls: maxCalls, timeout: CallTimeout}
 }
 
-// operate makes the operation o. do calls the system under test and sets the outcome,
+// Operate makes the operation o. do calls the system under test and sets the outcome,
 // and what else the system answered.
-func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.Context, o *evidence.Op)) error {
+func (c Client) Operate(ctx context.Context, o evidence.Op, do func(ctx context.Context, o *evidence.Op)) error {
 	wait := overdue.Begin(overdue.Response)
-	for n := range c.calls {
+	for n := range c.Calls {
 		one := o
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
 		one.Call = c.clock()
@@ -67,12 +67,12 @@ func (c client) operate(ctx context.Context, o evidence.Op, do func(ctx context.
 			return wait.Ended(ctx, fmt.Errorf("%s of %s was not acknowledged: %w", o.Name, o.Key, ctx.Err()))
 		}
 	}
-	return wait.Missed(fmt.Errorf("%s of %s was not acknowledged in %d calls", o.Name, o.Key, c.calls))
+	return wait.Missed(fmt.Errorf("%s of %s was not acknowledged in %d calls", o.Name, o.Key, c.Calls))
 }
 
-// clients makes the operations of a workload.
-type clients struct {
-	client
+// Clients makes the operations of a workload.
+type Clients struct {
+	Client
 	target targets.Target
 	driver *loadgen.Driver
 
@@ -80,26 +80,26 @@ type clients struct {
 	gaveUp    atomic.Pointer[overdue.Error] // of the first customer whose confirmation was never acknowledged
 }
 
-func newClients(t targets.Target, clock func() int64, record func(evidence.Record)) *clients {
-	customer := client{clock: clock, record: record, calls: maxCalls, timeout: callTimeout}
-	return &clients{client: customer, target: t, driver: &loadgen.Driver{Clock: clock}}
+func NewClients(t targets.Target, clock func() int64, record func(evidence.Record)) *Clients {
+	customer := Client{clock: clock, record: record, Calls: maxCalls, timeout: CallTimeout}
+	return &Clients{Client: customer, target: t, driver: &loadgen.Driver{Clock: clock}}
 }
 
-// drive lets each customer confirm at the intended time, from the clock's reading at
+// Drive lets each customer confirm at the intended time, from the clock's reading at
 // start on, and returns when each has done all steps or has given up. Once enough is
 // closed (nil: never), no more come.
-func (c *clients) drive(ctx context.Context, start int64, bookings []Booking, enough <-chan struct{}, others ...Notification) {
+func (c *Clients) Drive(ctx context.Context, start int64, bookings []Booking, enough <-chan struct{}, others ...Notification) {
 	type deed = func(ctx context.Context, intended int64)
 	var arrivals []loadgen.Arrival[deed]
 	add := func(at Duration, do deed) { arrivals = append(arrivals, loadgen.Arrival[deed]{At: at.D(), Op: do}) }
 	for _, b := range bookings {
 		add(b.At, func(ctx context.Context, intended int64) { c.act(ctx, b, intended) })
 		if b.Reminder > 0 {
-			add(b.At, func(ctx context.Context, intended int64) { c.notify(ctx, b.reminder(), b.ID, intended) })
+			add(b.At, func(ctx context.Context, intended int64) { c.Notify(ctx, b.ReminderNotification(), b.ID, intended) })
 		}
 	}
 	for _, n := range others {
-		add(n.At, func(ctx context.Context, intended int64) { c.notify(ctx, n, "", intended) })
+		add(n.At, func(ctx context.Context, intended int64) { c.Notify(ctx, n, "", intended) })
 	}
 	slices.SortStableFunc(arrivals, func(a, b loadgen.Arrival[deed]) int { return cmp.Compare(a.At, b.At) })
 	loadgen.DriveUntil(ctx, c.driver, start, arrivals, enough, func(ctx context.Context, do deed, intended int64) { do(ctx, intended) })
@@ -107,10 +107,10 @@ func (c *clients) drive(ctx context.Context, start int64, bookings []Booking, en
 
 // act makes the requests of one customer. One who is not answered gives up, which the
 // evidence shows.
-func (c *clients) act(ctx context.Context, b Booking, intended int64) {
+func (c *Clients) act(ctx context.Context, b Booking, intended int64) {
 	o := evidence.Op{Name: "confirm", Booking: b.ID, Key: c.target.Key(b.ID, 1), Recipient: b.Recipient, Intended: intended}
 	c.mistake(ctx, o)
-	if b.Overtaken && c.onTopic(ctx, b, func(ctx context.Context, t changer) error { return t.CancelOvertakes(ctx, b.ID, b.Recipient) }) != nil {
+	if b.Overtaken && c.onTopic(ctx, b, func(ctx context.Context, t Changer) error { return t.CancelOvertakes(ctx, b.ID, b.Recipient) }) != nil {
 		return
 	}
 	if b.races() {
@@ -119,7 +119,7 @@ func (c *clients) act(ctx context.Context, b Booking, intended int64) {
 	}
 	var sends errgroup.Group
 	for range max(1, b.Sends) {
-		sends.Go(func() error { return c.operate(ctx, o, c.request) })
+		sends.Go(func() error { return c.Operate(ctx, o, c.request) })
 	}
 	if err := sends.Wait(); err != nil {
 		c.gaveUp.CompareAndSwap(nil, overdue.In(err))
@@ -138,9 +138,9 @@ func (c *clients) act(ctx context.Context, b Booking, intended int64) {
 	}
 }
 
-// namingGeneration is [clients.request] for the steps of one customer. Once a reopening is acknowledged, each
+// namingGeneration is [Clients.request] for the steps of one customer. Once a reopening is acknowledged, each
 // request names the generation, as the booking API requires.
-func (c *clients) namingGeneration() func(context.Context, *evidence.Op) {
+func (c *Clients) namingGeneration() func(context.Context, *evidence.Op) {
 	reopenedTo := 0
 	return func(ctx context.Context, o *evidence.Op) {
 		if do := Deed(o.Name); do == Confirm || do == Cancel {
@@ -154,7 +154,7 @@ func (c *clients) namingGeneration() func(context.Context, *evidence.Op) {
 }
 
 // opOf returns the request of a customer who has seen this generation of the booking.
-func (c *clients) opOf(b Booking, do Deed, generation int) evidence.Op {
+func (c *Clients) opOf(b Booking, do Deed, generation int) evidence.Op {
 	o := evidence.Op{Name: string(do), Booking: b.ID, Key: c.target.Key(b.ID, generation), Recipient: b.Recipient}
 	if do == Reopen {
 		o.Key, o.Generation = c.target.Key(b.ID, generation+1), generation
@@ -163,7 +163,7 @@ func (c *clients) opOf(b Booking, do Deed, generation int) evidence.Op {
 }
 
 // request makes one call, and notes as much of the answer as the target shows.
-func (c *clients) request(ctx context.Context, o *evidence.Op) {
+func (c *Clients) request(ctx context.Context, o *evidence.Op) {
 	if t, ok := c.target.(targets.Answering); ok {
 		t.Request(ctx, o, targets.Way{})
 		return
@@ -174,9 +174,9 @@ func (c *clients) request(ctx context.Context, o *evidence.Op) {
 	case Cancel:
 		o.Outcome = c.target.Cancel(ctx, o.Booking)
 	case Reopen:
-		o.Outcome = c.target.(changer).Reopen(ctx, o.Booking, o.Generation)
+		o.Outcome = c.target.(Changer).Reopen(ctx, o.Booking, o.Generation)
 	case Ask:
-		answer, err := c.target.(reporting).ReportedStatus(ctx, o.Booking)
+		answer, err := c.target.(StatusReporter).ReportedStatus(ctx, o.Booking)
 		if o.Outcome, o.Answer = evidence.OpOK, answer; err != nil {
 			o.Outcome, o.Err = evidence.OpFail, err.Error()
 		}
@@ -186,15 +186,15 @@ func (c *clients) request(ctx context.Context, o *evidence.Op) {
 // isRequest reports a deed of the customer, and not one on the topic.
 func (d Deed) isRequest() bool { return d == Confirm || d == Cancel || d == Reopen || d == Ask }
 
-func (c *clients) step(ctx context.Context, b Booking, do Deed, generation int) error {
+func (c *Clients) Step(ctx context.Context, b Booking, do Deed, generation int) error {
 	return c.stepWith(ctx, c.request, b, do, generation)
 }
 
-func (c *clients) stepWith(ctx context.Context, request func(context.Context, *evidence.Op), b Booking, do Deed, generation int) error {
+func (c *Clients) stepWith(ctx context.Context, request func(context.Context, *evidence.Op), b Booking, do Deed, generation int) error {
 	if do.isRequest() {
-		return c.operate(ctx, c.opOf(b, do, generation), request)
+		return c.Operate(ctx, c.opOf(b, do, generation), request)
 	}
-	return c.onTopic(ctx, b, func(ctx context.Context, t changer) error {
+	return c.onTopic(ctx, b, func(ctx context.Context, t Changer) error {
 		switch do {
 		case CancelAgain:
 			return t.RepeatCancel(ctx, b.ID, 1)
@@ -206,11 +206,11 @@ func (c *clients) stepWith(ctx context.Context, request func(context.Context, *e
 }
 
 // onTopic puts records on the topic that no customer makes. The history has them from the topic.
-func (c *clients) onTopic(ctx context.Context, b Booking, do func(context.Context, changer) error) error {
+func (c *Clients) onTopic(ctx context.Context, b Booking, do func(context.Context, Changer) error) error {
 	ctx, cancel := context.WithTimeout(ctx, topicTimeout)
 	defer cancel()
 	for n := range maxCalls {
-		err := do(ctx, c.target.(changer))
+		err := do(ctx, c.target.(Changer))
 		if err == nil {
 			return nil
 		}
@@ -222,14 +222,14 @@ func (c *clients) onTopic(ctx context.Context, b Booking, do func(context.Contex
 	return fmt.Errorf("the records of booking %s were not repeated", b.ID)
 }
 
-// reporting is a target that tells customers what became of their email.
-type reporting interface {
+// StatusReporter is a target that tells customers what became of their email.
+type StatusReporter interface {
 	ReportedStatus(ctx context.Context, booking string) (string, error)
 }
 
-// changer is a target whose bookings can be reopened, and whose events can be repeated.
-type changer interface {
-	reporting
+// Changer is a target whose bookings can be reopened, and whose events can be repeated.
+type Changer interface {
+	StatusReporter
 	Reopen(ctx context.Context, booking string, generation int) evidence.OpOutcome
 	RepeatCancel(ctx context.Context, booking string, generation int) error
 	RepeatConfirm(ctx context.Context, booking string, foreign bool) error
@@ -241,10 +241,10 @@ func possible(t targets.Target, plan Plan) error {
 	if err := possibleRaces(t, plan); err != nil {
 		return err
 	}
-	if _, all := t.(changer); all {
+	if _, all := t.(Changer); all {
 		return nil
 	}
-	_, reports := t.(reporting)
+	_, reports := t.(StatusReporter)
 	for _, b := range plan.DuringFaults {
 		if b.Overtaken || slices.ContainsFunc(b.Then, func(s Step) bool { return s.Do != Confirm && s.Do != Cancel && (s.Do != Ask || !reports) }) {
 			return fmt.Errorf("customers of %s can only confirm and cancel", t.Name())
@@ -254,14 +254,14 @@ func possible(t targets.Target, plan Plan) error {
 }
 
 // mistake makes an invalid request first, for some customers.
-func (c *clients) mistake(ctx context.Context, o evidence.Op) {
+func (c *Clients) mistake(ctx context.Context, o evidence.Op) {
 	target, ok := c.target.(interface {
 		Mistake(ctx context.Context, booking string) (made bool, outcome evidence.OpOutcome, why error)
 	})
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	o.Name, o.Recipient, o.Call = "refusal", "", c.clock()
 	made, outcome, why := target.Mistake(ctx, o.Booking)

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	faultFlood = "flood"
-	// floodMails is the size of the combined test's campaign. In AC6, this many emails must wait whenever tickets are measured.
-	floodMails = 50_000
+	FaultFlood = "flood"
+	// FloodMails is the size of the combined test's campaign. In AC6, this many emails must wait whenever tickets are measured.
+	FloodMails = 50_000
 	// providerTime is how long the mail server takes for each email. A connection then sends 10
 	// emails a second, so the pools matter.
 	providerTime = 100 * time.Millisecond
@@ -23,31 +23,31 @@ const (
 	// a slow machine, which is twice the load. If the 128 marketing workers shared their
 	// connections, tickets would get 7 a second, less than the load.
 	ticketWorkers    = 8
-	marketingWorkers = 128
-	ticketRate       = 10
+	MarketingWorkers = 128
+	TicketRate       = 10
 	// requestWorkers is the system's default for the urgent and for the other lane of requests.
 	requestWorkers = 4
 	// slowSends of each lane may have connections beside these.
 	slowSends         = 4
 	marketingPrefetch = 10
-	marketingRate     = 50
+	MarketingRate     = 50
 	// usualHandOver is how long marketing is expected to be sent before all of it is accepted. On a
 	// slower machine, up to moreCalls make up for what was sent meanwhile.
 	usualHandOver = 40 * time.Second
 	moreCalls     = 3
-	// ticketsLeft is how long the last tickets may take before the campaign is
+	// TicketsLeft is how long the last tickets may take before the campaign is
 	// stopped all the same.
-	ticketsLeft = 30 * time.Second
+	TicketsLeft = 30 * time.Second
 )
 
-// withFlood gives a scenario the system for [newFullFlood].
-func withFlood(s *Scenario) {
-	s.waiting = floodMails
+// WithFlood gives a scenario the system for [NewFullFlood].
+func WithFlood(s *Scenario) {
+	s.MarketingWaiting = FloodMails
 	s.Quiesce, s.Expect, s.Alone = 4*time.Minute, 80*time.Second, true
 	// Longer than the backlog lasts, also on a machine that takes ten minutes for
 	// the hand-over.
 	s.System.SweepGrace = 20 * time.Minute
-	s.System.ServiceTime, s.System.Connections = providerTime, ticketWorkers+marketingWorkers+2*slowSends
+	s.System.ServiceTime, s.System.Connections = providerTime, ticketWorkers+MarketingWorkers+2*slowSends
 	if s.System.OwnTemplates {
 		s.System.Connections += 2 * (requestWorkers + slowSends)
 	}
@@ -55,49 +55,49 @@ func withFlood(s *Scenario) {
 	maps.Copy(env, s.System.Env)
 	maps.Copy(env, map[string]string{
 		"NOTIFYD_TICKET_CONSUMERS":    fmt.Sprint(ticketWorkers),
-		"NOTIFYD_MARKETING_CONSUMERS": fmt.Sprint(marketingWorkers),
+		"NOTIFYD_MARKETING_CONSUMERS": fmt.Sprint(MarketingWorkers),
 		"NOTIFYD_MARKETING_PREFETCH":  fmt.Sprint(marketingPrefetch),
 		"NOTIFYD_SLOW_SENDS":          fmt.Sprint(slowSends),
-		"NOTIFYD_MARKETING_RATE":      fmt.Sprint(marketingRate),
+		"NOTIFYD_MARKETING_RATE":      fmt.Sprint(MarketingRate),
 	})
 	s.System.Env = env
 }
 
-// flooding is the campaign, as a fault: it affects the tickets. It is over some time after the
+// Flooding is the campaign, as a fault: it affects the tickets. It is over some time after the
 // hand-over.
-type flooding struct {
-	*marketing
+type Flooding struct {
+	*Marketing
 	*faults.Task
-	beside   time.Duration
-	unsent   int  // emails that must be left when the hand-over ends; 0: any
-	first    bool // Inject returns when the hand-over has ended, so customers and faults come after it
-	accepted int  // emails, once the hand-over has ended
+	beside       time.Duration
+	unsent       int  // emails that must be left when the hand-over ends; 0: any
+	SubmitsFirst bool // Inject returns when the hand-over has ended, so customers and faults come after it
+	accepted     int  // emails, once the hand-over has ended
 }
 
-var _ faults.Background = (*flooding)(nil)
+var _ faults.Background = (*Flooding)(nil)
 
-func newFlooding(env *Env, emails int, beside time.Duration) *flooding {
-	return &flooding{marketing: newMarketing(env, "flood", "reader", emails), Task: faults.NewTask(), beside: beside}
+func NewFlooding(env *Env, emails int, beside time.Duration) *Flooding {
+	return &Flooding{Marketing: NewMarketing(env, "flood", "reader", emails), Task: faults.NewTask(), beside: beside}
 }
 
-// newFullFlood submits so many emails that this many still wait in the queue when the campaign is stopped.
-func newFullFlood(env *Env, waiting int, beside time.Duration) *flooding {
-	sentIn := func(d time.Duration) int { return marketingRate * int(d.Seconds()) }
+// NewFullFlood submits so many emails that this many still wait in the queue when the campaign is stopped.
+func NewFullFlood(env *Env, waiting int, beside time.Duration) *Flooding {
+	sentIn := func(d time.Duration) int { return MarketingRate * int(d.Seconds()) }
 	// Each worker holds its prefetch, and the rate limit saves up one email for each.
-	unsent := waiting + marketingWorkers*(marketingPrefetch+2) + sentIn(beside+ticketsLeft)
-	f := newFlooding(env, unsent+sentIn(usualHandOver), beside)
+	unsent := waiting + MarketingWorkers*(marketingPrefetch+2) + sentIn(beside+TicketsLeft)
+	f := NewFlooding(env, unsent+sentIn(usualHandOver), beside)
 	f.unsent = unsent
 	return f
 }
 
-func (*flooding) Name() string { return faultFlood }
+func (*Flooding) Name() string { return FaultFlood }
 
-func (*flooding) Target() string { return "campaign" }
+func (*Flooding) Target() string { return "campaign" }
 
-func (f *flooding) Available() error { return f.available() }
+func (f *Flooding) Available() error { return f.CheckTarget() }
 
 // Inject begins to hand the campaign over.
-func (f *flooding) Inject(ctx context.Context) error {
+func (f *Flooding) Inject(ctx context.Context) error {
 	f.begin(ctx, func(ctx context.Context) error {
 		f.readDepths(ctx)
 		sleep.For(ctx, f.beside)
@@ -107,7 +107,7 @@ func (f *flooding) Inject(ctx context.Context) error {
 }
 
 // begin submits the campaign in the background. The fault lasts until then returns.
-func (f *flooding) begin(ctx context.Context, then func(context.Context) error) {
+func (f *Flooding) begin(ctx context.Context, then func(context.Context) error) {
 	submitted := make(chan struct{})
 	f.Start(ctx, func(ctx context.Context) error {
 		err := f.submit(ctx)
@@ -116,7 +116,7 @@ func (f *flooding) begin(ctx context.Context, then func(context.Context) error) 
 		}
 		return then(ctx)
 	})
-	if f.first {
+	if f.SubmitsFirst {
 		select {
 		case <-submitted:
 		case <-ctx.Done():
@@ -124,13 +124,13 @@ func (f *flooding) begin(ctx context.Context, then func(context.Context) error) 
 	}
 }
 
-func (f *flooding) submit(ctx context.Context) error {
+func (f *Flooding) submit(ctx context.Context) error {
 	// It must cancel no email of another campaign, and no ticket.
-	if err := newMarketing(f.env, "withdrawn", "", 0).stop(ctx); err != nil {
+	if err := NewMarketing(f.env, "withdrawn", "", 0).stop(ctx); err != nil {
 		return err
 	}
-	for call, readers := 0, f.marketing; ; call++ {
-		result, err := readers.handOver(ctx, time.Time{})
+	for call, readers := 0, f.Marketing; ; call++ {
+		result, err := readers.HandOver(ctx, time.Time{})
 		if err != nil {
 			return err
 		}
@@ -139,18 +139,18 @@ func (f *flooding) submit(ctx context.Context) error {
 		if f.unsent == 0 || short <= 0 || call == moreCalls {
 			return nil
 		}
-		readers = newMarketing(f.env, f.id, fmt.Sprintf("later%d-", call), short+short/2+5*marketingRate)
+		readers = NewMarketing(f.env, f.ID, fmt.Sprintf("later%d-", call), short+short/2+5*MarketingRate)
 	}
 }
 
 // Remove waits for the last tickets, and stops the campaign.
-func (f *flooding) Remove(ctx context.Context) error {
+func (f *Flooding) Remove(ctx context.Context) error {
 	err := f.Task.Remove(ctx)
-	defer f.doneReading()
-	for deadline := time.Now().Add(ticketsLeft); time.Now().Before(deadline); {
-		n, err := f.env.pendingTickets(ctx)
+	defer f.DoneReading()
+	for deadline := time.Now().Add(TicketsLeft); time.Now().Before(deadline); {
+		n, err := f.env.PendingTickets(ctx)
 		drained := err == nil && n == 0
-		if drained || !sleep.For(ctx, pollEvery) {
+		if drained || !sleep.For(ctx, PollEvery) {
 			break
 		}
 	}
@@ -158,16 +158,16 @@ func (f *flooding) Remove(ctx context.Context) error {
 }
 
 // Witness counts the campaign's emails at the mail server. The system's own count is no evidence.
-func (f *flooding) Witness(context.Context) (faults.Witness, error) {
-	seen := f.delivered()
+func (f *Flooding) Witness(context.Context) (faults.Witness, error) {
+	seen := f.Delivered()
 	if seen == 0 {
 		return faults.Witness{}, nil
 	}
 	return faults.Witness{Text: fmt.Sprintf("%d marketing emails were accepted, %d reached the mail server", f.accepted, seen), Count: f.accepted}, nil
 }
 
-// pendingTickets counts what is pending and belongs to no campaign.
-func (env *Env) pendingTickets(ctx context.Context) (n int, err error) {
+// PendingTickets counts what is pending and belongs to no campaign.
+func (env *Env) PendingTickets(ctx context.Context) (n int, err error) {
 	pending, err := env.Target.Pending(ctx)
 	for what := range pending {
 		n += btoi(!strings.HasPrefix(what, "campaign:"))

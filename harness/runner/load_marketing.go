@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -29,56 +29,56 @@ const (
 	depthEvery = 500 * time.Millisecond
 )
 
-// marketing is the client of one campaign, and reads how many messages wait meanwhile.
-type marketing struct {
+// Marketing is the client of one campaign, and reads how many messages wait meanwhile.
+type Marketing struct {
 	env        *Env
-	target     campaigner // nil: the target takes none
-	id         string
-	recipients []string
+	Campaigner campaigner // nil: the target takes none
+	ID         string
+	Recipients []string
 	keys       []string
-	pace       time.Duration // that a call takes at least; 0: as fast as it goes
-	sendAfter  time.Time     // zero: at once
+	Pace       time.Duration // that a call takes at least; 0: as fast as it goes
+	SendAfter  time.Time     // zero: at once
 	timeout    time.Duration // of a call
 
 	stopReading context.CancelFunc
 	reading     sync.WaitGroup
 }
 
-// newMarketing draws a campaign of n recipients. prefix is the beginning of their
+// NewMarketing draws a campaign of n recipients. prefix is the beginning of their
 // addresses.
-func newMarketing(env *Env, id, prefix string, n int) *marketing {
-	m := &marketing{env: env, id: id, timeout: handOverTimeout, stopReading: func() {}}
-	m.target, _ = env.Target.(campaigner)
-	if m.target == nil {
+func NewMarketing(env *Env, id, prefix string, n int) *Marketing {
+	m := &Marketing{env: env, ID: id, timeout: handOverTimeout, stopReading: func() {}}
+	m.Campaigner, _ = env.Target.(campaigner)
+	if m.Campaigner == nil {
 		return m
 	}
-	m.recipients, m.keys = make([]string, n), make([]string, n)
+	m.Recipients, m.keys = make([]string, n), make([]string, n)
 	for i := range n {
 		reader := fmt.Sprintf("%s%06d", prefix, i+1)
-		m.recipients[i] = reader + "@subscribers.test"
+		m.Recipients[i] = reader + "@subscribers.test"
 		// The subject names the reader, and is at most 200 characters long.
 		if to := targets.UnusualAddress(reader, i/20); i%20 == 19 && len(to) < 150 {
-			m.recipients[i] = reachable(env.Variant, to)
+			m.Recipients[i] = reachable(env.Variant, to)
 		}
-		m.keys[i] = m.target.CampaignKey(id, m.recipients[i])
+		m.keys[i] = m.Campaigner.CampaignKey(id, m.Recipients[i])
 	}
 	return m
 }
 
-func (m *marketing) available() error {
-	if m.target == nil {
+func (m *Marketing) CheckTarget() error {
+	if m.Campaigner == nil {
 		return errors.New("the target takes no campaigns")
 	}
 	return nil
 }
 
-// handOver submits the campaign until the call is acknowledged. A call of unknown outcome
+// HandOver submits the campaign until the call is acknowledged. A call of unknown outcome
 // is repeated with the same recipients.
-func (m *marketing) handOver(ctx context.Context, expires time.Time) (result targets.CampaignResult, err error) {
+func (m *Marketing) HandOver(ctx context.Context, expires time.Time) (result targets.CampaignResult, err error) {
 	var why error
-	asked := evidence.Campaign{ID: m.id, Recipients: m.recipients, Keys: m.keys, ExpiresAt: expires, SendAfter: m.sendAfter}
+	asked := evidence.Campaign{ID: m.ID, Recipients: m.Recipients, Keys: m.keys, ExpiresAt: expires, SendAfter: m.SendAfter}
 	err = m.operate(ctx, "campaign", asked, func(ctx context.Context, c *evidence.Campaign) (outcome evidence.OpOutcome) {
-		result, outcome, why = m.target.CampaignWhy(ctx, targets.CampaignRequest{ID: m.id, ExpiresAt: expires, SendAfter: m.sendAfter, Recipients: m.paced(ctx)})
+		result, outcome, why = m.Campaigner.CampaignWhy(ctx, targets.CampaignRequest{ID: m.ID, ExpiresAt: expires, SendAfter: m.SendAfter, Recipients: m.paced(ctx)})
 		c.New, c.Known = result.New, result.Known
 		return outcome
 	})
@@ -88,23 +88,23 @@ func (m *marketing) handOver(ctx context.Context, expires time.Time) (result tar
 	return result, nil
 }
 
-func (m *marketing) stop(ctx context.Context) error {
-	return m.operate(ctx, "stop", evidence.Campaign{ID: m.id}, func(ctx context.Context, _ *evidence.Campaign) evidence.OpOutcome {
-		return m.target.StopCampaign(ctx, m.id)
+func (m *Marketing) stop(ctx context.Context) error {
+	return m.operate(ctx, "stop", evidence.Campaign{ID: m.ID}, func(ctx context.Context, _ *evidence.Campaign) evidence.OpOutcome {
+		return m.Campaigner.StopCampaign(ctx, m.ID)
 	})
 }
 
-func (m *marketing) operate(ctx context.Context, name string, about evidence.Campaign, do func(context.Context, *evidence.Campaign) evidence.OpOutcome) error {
-	caller := m.env.customer()
+func (m *Marketing) operate(ctx context.Context, name string, about evidence.Campaign, do func(context.Context, *evidence.Campaign) evidence.OpOutcome) error {
+	caller := m.env.Customer()
 	caller.timeout = m.timeout
-	return caller.operate(ctx, evidence.Op{Name: name, Key: "campaign:" + m.id}, func(ctx context.Context, o *evidence.Op) {
+	return caller.Operate(ctx, evidence.Op{Name: name, Key: "campaign:" + m.ID}, func(ctx context.Context, o *evidence.Op) {
 		c := about
 		o.Outcome, o.Campaign = do(ctx, &c), &c
 	})
 }
 
-// delivered counts the campaign's emails that the mail server has kept.
-func (m *marketing) delivered() (n int) {
+// Delivered counts the campaign's emails that the mail server has kept.
+func (m *Marketing) Delivered() (n int) {
 	ours := make(map[string]bool, len(m.keys))
 	for _, key := range m.keys {
 		ours[key] = true
@@ -117,12 +117,12 @@ func (m *marketing) delivered() (n int) {
 	return n
 }
 
-// readDepths records how many messages wait in the queues, until doneReading. A
+// readDepths records how many messages wait in the queues, until DoneReading. A
 // broker that does not answer leaves a gap.
-func (m *marketing) readDepths(ctx context.Context) {
+func (m *Marketing) readDepths(ctx context.Context) {
 	ctx, m.stopReading = context.WithCancel(context.WithoutCancel(ctx))
 	m.reading.Go(func() {
-		gauge := m.target.Depths()
+		gauge := m.Campaigner.Depths()
 		defer gauge.Close()
 		for sleep.For(ctx, depthEvery) {
 			depths, err := gauge.Read(ctx)
@@ -137,30 +137,30 @@ func (m *marketing) readDepths(ctx context.Context) {
 	})
 }
 
-func (m *marketing) doneReading() {
+func (m *Marketing) DoneReading() {
 	m.stopReading()
 	m.reading.Wait()
 }
 
-func (m *marketing) add(to string) {
-	m.recipients = append(m.recipients, to)
-	m.keys = append(m.keys, m.target.CampaignKey(m.id, to))
+func (m *Marketing) Add(to string) {
+	m.Recipients = append(m.Recipients, to)
+	m.keys = append(m.keys, m.Campaigner.CampaignKey(m.ID, to))
 }
 
 // paced yields the readers over m.pace, in a hundred steps.
-func (m *marketing) paced(ctx context.Context) iter.Seq[string] {
-	if m.pace == 0 {
-		return slices.Values(m.recipients)
+func (m *Marketing) paced(ctx context.Context) iter.Seq[string] {
+	if m.Pace == 0 {
+		return slices.Values(m.Recipients)
 	}
 	const steps = 100
 	return func(yield func(string) bool) {
-		for part := range slices.Chunk(m.recipients, max(len(m.recipients)/steps, 1)) {
+		for part := range slices.Chunk(m.Recipients, max(len(m.Recipients)/steps, 1)) {
 			for _, to := range part {
 				if !yield(to) {
 					return
 				}
 			}
-			if !sleep.For(ctx, m.pace/steps) {
+			if !sleep.For(ctx, m.Pace/steps) {
 				return
 			}
 		}

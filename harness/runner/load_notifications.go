@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -110,8 +110,8 @@ type notifier interface {
 	AddSMS(o *evidence.Op)
 }
 
-// asked returns the request that begins now.
-func (n Notification) asked(booking string) targets.Notification {
+// Request returns the request that begins now.
+func (n Notification) Request(booking string) targets.Notification {
 	now := time.Now().Round(time.Millisecond)
 	in := func(d Duration) time.Time {
 		if d == 0 {
@@ -126,9 +126,9 @@ func (n Notification) asked(booking string) targets.Notification {
 	return targets.Notification{Key: n.Key, To: n.To, Terms: terms, Booking: booking, Attachment: n.Attachment, OneBatch: n.OneBatch, UserMessage: n.UserMessage}
 }
 
-// notify makes the calls of one notification, until one has no answer. booking is "" unless it is a reminder.
-func (c *clients) notify(ctx context.Context, n Notification, booking string, intended int64) {
-	asked := n.asked(booking)
+// Notify makes the calls of one notification, until one has no answer. booking is "" unless it is a reminder.
+func (c *Clients) Notify(ctx context.Context, n Notification, booking string, intended int64) {
+	asked := n.Request(booking)
 	steps := append([]Step{{Do: Confirm}}, n.Then...)
 	if n.Overtaken {
 		steps = slices.Insert(steps, 0, Step{Do: Cancel})
@@ -147,17 +147,17 @@ func (c *clients) notify(ctx context.Context, n Notification, booking string, in
 	}
 }
 
-func (c *clients) notifyStep(ctx context.Context, n targets.Notification, do Deed, intended int64) error {
+func (c *Clients) notifyStep(ctx context.Context, n targets.Notification, do Deed, intended int64) error {
 	target := c.target.(notifier)
 	o := evidence.Op{Name: evidence.OpNotify, Key: n.DedupeKey(), Recipient: n.To, Terms: n.Terms, Intended: intended}
-	caller, call := c.client, target.Notify
+	caller, call := c.Client, target.Notify
 	switch do {
 	case Cancel:
 		o.Name = string(Cancel)
 	case Ask:
 		o.Name, o.Terms.Way = string(Ask), evidence.ByHTTP
 	case Mistake:
-		o.Name, caller.calls, call = "refusal", 1, target.NotifyWrongly
+		o.Name, caller.Calls, call = "refusal", 1, target.NotifyWrongly
 	case ConfirmElsewhere:
 		o.Terms.Way = Notification{Kafka: n.Terms.Way != evidence.ByKafka}.way()
 	case SendAgain:
@@ -168,20 +168,20 @@ func (c *clients) notifyStep(ctx context.Context, n targets.Notification, do Dee
 		}
 		o.Terms = evidence.Terms{SMS: n.Terms.SMS, Urgent: n.Terms.Urgent, Way: evidence.ByCommand}
 	}
-	return caller.operate(ctx, o, func(ctx context.Context, o *evidence.Op) { call(ctx, o, n) })
+	return caller.Operate(ctx, o, func(ctx context.Context, o *evidence.Op) { call(ctx, o, n) })
 }
 
 // awaitKnown waits until the mail service has read the request, at most for [whenBound].
 func awaitKnown(ctx context.Context, target notifier, n targets.Notification) {
 	ctx, cancel := context.WithTimeout(ctx, whenBound)
 	defer cancel()
-	for o := (evidence.Op{Name: string(Ask)}); o.Outcome != evidence.OpOK && sleep.For(ctx, retryPause); {
+	for o := (evidence.Op{Name: string(Ask)}); o.Outcome != evidence.OpOK && sleep.For(ctx, RetryPause); {
 		target.Notify(ctx, &o, n)
 	}
 }
 
-// reminder is the notification that a customer's booking asks for.
-func (b Booking) reminder() Notification {
+// ReminderNotification is the notification that a customer's booking asks for.
+func (b Booking) ReminderNotification() Notification {
 	n := Notification{Key: "reminder-" + b.ID, To: "reminded-" + b.ID + "@customers.test", SendAfter: b.Reminder}
 	n.Kafka = len(b.Then)%2 == 1
 	return n
@@ -209,13 +209,13 @@ func (p Plan) announce(t targets.Target) error {
 	return nil
 }
 
-// mayExpire counts the notifications that need not arrive, although nobody cancels them.
-func (p Plan) mayExpire() (count int) {
+// MayExpire counts the notifications that need not arrive, although nobody cancels them.
+func (p Plan) MayExpire() (count int) {
 	for _, n := range p.Notifications {
 		count += btoi((n.Late || n.Expires > 0) && !slices.ContainsFunc(n.Then, func(s Step) bool { return s.Do == Cancel || s.Do == SendAgain }))
 	}
 	return count
 }
 
-// phoneNumber returns the n-th number of a kind. No country has the code 999.
-func phoneNumber(kind, n int) string { return fmt.Sprintf("+999%d%07d", kind, n) }
+// PhoneNumber returns the n-th number of a kind. No country has the code 999.
+func PhoneNumber(kind, n int) string { return fmt.Sprintf("+999%d%07d", kind, n) }

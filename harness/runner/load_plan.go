@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"fmt"
@@ -128,11 +128,11 @@ func (l Load) reserve() int {
 	return max(0, int(l.PerSecond*maxLoad.Seconds())-l.Bookings)
 }
 
-// drawPlan draws arrivals with exponential gaps. It depends on the seed, the
+// DrawPlan draws arrivals with exponential gaps. It depends on the seed, the
 // scenario and the load only, so that all policies of a scenario see the same
 // workload.
-func drawPlan(seed uint64, scenario string, l Load) (Plan, error) {
-	r := rng(seed, scenario, "workload")
+func DrawPlan(seed uint64, scenario string, l Load) (Plan, error) {
+	r := NewRand(seed, scenario, "workload")
 	baseline, err := drawBookings(r, l.Baseline, l.PerSecond, "base")
 	if err != nil {
 		return Plan{}, err
@@ -141,14 +141,14 @@ func drawPlan(seed uint64, scenario string, l Load) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	drawAddresses(rng(seed, scenario, "workload addresses"), bookings[:l.Bookings])
-	drawCancels(rng(seed, scenario, "workload cancels"), bookings[:l.Bookings], l.Cancels)
+	drawAddresses(NewRand(seed, scenario, "workload addresses"), bookings[:l.Bookings])
+	drawCancels(NewRand(seed, scenario, "workload cancels"), bookings[:l.Bookings], l.Cancels)
 	return Plan{Baseline: baseline, DuringFaults: bookings}, nil
 }
 
 func drawBookings(r *rand.Rand, n int, perSecond float64, who string) ([]Booking, error) {
 	arrivals, err := loadgen.Draw(loadgen.Poisson{N: n, PerSecond: perSecond}, r, func(i int, at time.Duration) Booking {
-		return Booking{ID: drawUUID(r), Recipient: fmt.Sprintf("%s%04d@customers.test", who, i+1), At: Duration(at)}
+		return Booking{ID: DrawUUID(r), Recipient: fmt.Sprintf("%s%04d@customers.test", who, i+1), At: Duration(at)}
 	})
 	if err != nil {
 		return nil, err
@@ -174,18 +174,18 @@ const cancelWithin = 2 * time.Second
 
 func drawCancels(r *rand.Rand, bookings []Booking, n int) {
 	for _, i := range r.Perm(len(bookings))[:min(n, len(bookings))] {
-		bookings[i].Then = []Step{{After: early(r, cancelWithin), Do: Cancel}}
+		bookings[i].Then = []Step{{After: DrawEarly(r, cancelWithin), Do: Cancel}}
 	}
 }
 
-// early draws a time below most. Half of them lie in the first quarter.
-func early(r *rand.Rand, most time.Duration) Duration {
+// DrawEarly draws a time below most. Half of them lie in the first quarter.
+func DrawEarly(r *rand.Rand, most time.Duration) Duration {
 	u := r.Float64()
 	return Duration(time.Duration(u * u * float64(most)).Round(time.Millisecond))
 }
 
-// drawUUID makes a version 4 UUID from r.
-func drawUUID(r *rand.Rand) string {
+// DrawUUID makes a version 4 UUID from r.
+func DrawUUID(r *rand.Rand) string {
 	var id uuid.UUID
 	for i := range id {
 		id[i] = byte(r.Uint32())
@@ -195,16 +195,16 @@ func drawUUID(r *rand.Rand) string {
 	return id.String()
 }
 
-// lateReply is longer than the way of a cancellation: outbox, Kafka, bridge.
-const lateReply = 1500 * time.Millisecond
+// LateReply is longer than the way of a cancellation: outbox, Kafka, bridge.
+const LateReply = 1500 * time.Millisecond
 
-// drawChanges draws what a customer changes after the confirmation.
-func drawChanges(r *rand.Rand) (overtaken bool, then []Step) {
-	cancel, soon := Step{After: early(r, 3*time.Second), Do: Cancel}, early(r, time.Second)
+// DrawChanges draws what a customer changes after the confirmation.
+func DrawChanges(r *rand.Rand) (overtaken bool, then []Step) {
+	cancel, soon := Step{After: DrawEarly(r, 3*time.Second), Do: Cancel}, DrawEarly(r, time.Second)
 	switch r.IntN(10) {
 	case 0:
 		// The customer cancels late, so only the tombstone of the early cancellation can stop the email.
-		return true, []Step{{After: Duration(lateReply), Do: Cancel}}
+		return true, []Step{{After: Duration(LateReply), Do: Cancel}}
 	case 1, 2:
 		return false, []Step{cancel, {After: soon, Do: Reopen}}
 	case 3:
@@ -218,8 +218,8 @@ func drawChanges(r *rand.Rand) (overtaken bool, then []Step) {
 	}
 }
 
-// groupOfCustomers returns new bookings that arrive at a fixed pace.
-func groupOfCustomers(env *Env, group string, size int, pace time.Duration) []Booking {
+// GroupOfCustomers returns new bookings that arrive at a fixed pace.
+func GroupOfCustomers(env *Env, group string, size int, pace time.Duration) []Booking {
 	bookings := make([]Booking, size)
 	for i := range bookings {
 		id := fmt.Sprintf("%s-%d-%d", group, env.Seed, i+1)

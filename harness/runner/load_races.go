@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -26,7 +26,7 @@ func (b Booking) races() bool {
 func drawRaces(r *rand.Rand, customers []Booking, monolith bool) {
 	for i := range customers {
 		if b := &customers[i]; len(b.Then) == 0 && r.IntN(5) == 0 {
-			b.Then = drawRace(r, monolith)
+			b.Then = DrawRace(r, monolith)
 		}
 	}
 	if monolith {
@@ -41,15 +41,15 @@ func drawRaces(r *rand.Rand, customers []Booking, monolith bool) {
 
 // drawLateRequest reopens the booking, may cancel it again, and then repeats a request of its first generation.
 func drawLateRequest(r *rand.Rand) []Step {
-	steps := []Step{{After: early(r, time.Second), Do: Cancel}, {After: early(r, time.Second), Do: Reopen}}
+	steps := []Step{{After: DrawEarly(r, time.Second), Do: Cancel}, {After: DrawEarly(r, time.Second), Do: Reopen}}
 	if r.IntN(2) == 0 {
-		steps = append(steps, Step{After: early(r, time.Second), Do: Cancel})
+		steps = append(steps, Step{After: DrawEarly(r, time.Second), Do: Cancel})
 	}
-	return append(steps, Step{After: early(r, time.Second), Do: pick(r, []Deed{Confirm, Cancel, Reopen}), Generation: 1})
+	return append(steps, Step{After: DrawEarly(r, time.Second), Do: pick(r, []Deed{Confirm, Cancel, Reopen}), Generation: 1})
 }
 
-// drawRace draws up to three rounds of two to four requests. The first round has the confirmation.
-func drawRace(r *rand.Rand, monolith bool) (steps []Step) {
+// DrawRace draws up to three rounds of two to four requests. The first round has the confirmation.
+func DrawRace(r *rand.Rand, monolith bool) (steps []Step) {
 	deeds := []Deed{Cancel, Cancel, Cancel, Confirm, Ask}
 	if !monolith {
 		deeds = append(deeds, Reopen, Reopen)
@@ -69,7 +69,7 @@ func drawRace(r *rand.Rand, monolith bool) (steps []Step) {
 		later = r.IntN(3)
 	}
 	for range later {
-		add(Step{After: early(r, time.Second)})
+		add(Step{After: DrawEarly(r, time.Second)})
 		together()
 	}
 	return steps
@@ -108,8 +108,8 @@ func (b Booking) raceProblem() error {
 }
 
 // race makes the requests of a customer who races, one round after the other.
-func (c *clients) race(ctx context.Context, b Booking, intended int64) {
-	racer := racer{clients: c, target: c.target.(targets.Answering), booking: b, generation: 1}
+func (c *Clients) race(ctx context.Context, b Booking, intended int64) {
+	racer := racer{Clients: c, target: c.target.(targets.Answering), booking: b, generation: 1}
 	if !racer.book(ctx) {
 		return
 	}
@@ -130,7 +130,7 @@ func (c *clients) race(ctx context.Context, b Booking, intended int64) {
 
 // racer names the generation in each request, so that it is about one email, however late it arrives.
 type racer struct {
-	*clients
+	*Clients
 	target  targets.Answering
 	booking Booking
 
@@ -139,7 +139,7 @@ type racer struct {
 }
 
 func (r *racer) book(ctx context.Context) bool {
-	for n := range r.calls {
+	for n := range r.Calls {
 		bounded, cancel := context.WithTimeout(ctx, r.timeout)
 		err := r.target.Book(bounded, r.booking.ID, r.booking.Recipient)
 		cancel()
@@ -165,7 +165,7 @@ func (r *racer) round(ctx context.Context, steps []Step, intended int64) error {
 			if i > 0 && !sleep.For(ctx, s.After.D()) {
 				return ctx.Err()
 			}
-			return r.operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
+			return r.Operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
 				r.target.Request(ctx, o, way)
 				way.Process = 0 // the other process may be the reason
 				r.learn(o.Saw)

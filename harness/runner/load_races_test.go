@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -41,7 +41,7 @@ func TestRequestsOfARoundAreOpenTogether(t *testing.T) {
 		var mu sync.Mutex
 		var made []string
 		start := time.Now()
-		c := newClients(&answeringTarget{}, func() int64 { return int64(time.Since(start)) }, func(r evidence.Record) {
+		c := NewClients(&answeringTarget{}, func() int64 { return int64(time.Since(start)) }, func(r evidence.Record) {
 			mu.Lock()
 			defer mu.Unlock()
 			made = append(made, fmt.Sprint(time.Duration(r.Op.Call), " ", r.Op.Name, " ", r.Op.Key))
@@ -57,7 +57,7 @@ func TestALateRequestNamesItsOwnGeneration(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var made []string
-		c := newClients(&answeringTarget{}, func() int64 { return 0 }, func(r evidence.Record) {
+		c := NewClients(&answeringTarget{}, func() int64 { return 0 }, func(r evidence.Record) {
 			made = append(made, fmt.Sprint(r.Op.Name, " ", r.Op.Generation))
 		})
 		c.act(t.Context(), Booking{ID: "b1", Then: []Step{{Do: Cancel}, {Do: Reopen}, {Do: Cancel}, {Do: Reopen, Generation: 1}}}, 0)
@@ -69,7 +69,7 @@ func TestEachChangeAfterAReopeningNamesItsGeneration(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var made []string
-		c := newClients(&answeringTarget{}, func() int64 { return 0 }, func(r evidence.Record) {
+		c := NewClients(&answeringTarget{}, func() int64 { return 0 }, func(r evidence.Record) {
 			made = append(made, fmt.Sprint(r.Op.Name, " ", r.Op.Generation))
 		})
 		c.act(t.Context(), Booking{ID: "b1", Then: []Step{{Do: Cancel}, {Do: Reopen}, {Do: Ask}, {Do: Cancel}, {Do: Reopen}, {Do: Cancel}}}, 0)

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	faultUnsubscribe = "readers-unsubscribe"
+	FaultUnsubscribe = "readers-unsubscribe"
 	// linkReaders use their link: two of three unsubscribe, and the others only open it.
 	linkReaders = 9
 	// waitingFor is how long the second campaign waits, while its readers unsubscribe.
@@ -31,13 +31,13 @@ func (env *Env) unsubscribe(ctx context.Context, id string) (faults.Witness, err
 	if err != nil || len(readers) == 0 {
 		return faults.Witness{}, err
 	}
-	waiting, later := newMarketing(env, id+".waiting", "", 0), newMarketing(env, id+".later", "", 0)
+	waiting, later := NewMarketing(env, id+".waiting", "", 0), NewMarketing(env, id+".later", "", 0)
 	for _, r := range readers {
-		waiting.add(r.address)
-		later.add(strings.ToUpper(r.address))
+		waiting.Add(r.address)
+		later.Add(strings.ToUpper(r.address))
 	}
-	waiting.sendAfter = time.Now().Add(waitingFor)
-	if _, err := waiting.handOver(ctx, time.Time{}); err != nil {
+	waiting.SendAfter = time.Now().Add(waitingFor)
+	if _, err := waiting.HandOver(ctx, time.Time{}); err != nil {
 		return faults.Witness{}, err
 	}
 	var left []Booking
@@ -46,18 +46,18 @@ func (env *Env) unsubscribe(ctx context.Context, id string) (faults.Witness, err
 		o, leaves := evidence.Op{Name: string(Ask), Key: r.key}, i%3 < 2
 		if leaves {
 			o.Name, o.Recipient = evidence.OpUnsubscribe, r.address
-			left = append(left, Booking{ID: drawUUID(draw), Recipient: r.address})
+			left = append(left, Booking{ID: DrawUUID(draw), Recipient: r.address})
 		}
-		if err := env.customer().operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
+		if err := env.Customer().Operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
 			env.Target.(notifier).UseLink(ctx, o, r.link, leaves)
 		}); err != nil {
 			return faults.Witness{}, err
 		}
 	}
-	if _, err := later.handOver(ctx, time.Time{}); err != nil {
+	if _, err := later.HandOver(ctx, time.Time{}); err != nil {
 		return faults.Witness{}, err
 	}
-	newClients(env.Target, evidence.Now, env.Record).drive(ctx, evidence.Now(), left, nil)
+	NewClients(env.Target, evidence.Now, env.Record).Drive(ctx, evidence.Now(), left, nil)
 	return faults.Witness{Text: fmt.Sprintf("%d of %d recipients used the link of their email to unsubscribe", len(left), len(readers)), Count: len(left)}, nil
 }
 
@@ -65,14 +65,14 @@ func (env *Env) unsubscribe(ctx context.Context, id string) (faults.Witness, err
 // for enough readers, but no longer than [whenBound].
 func (env *Env) readersOfMarketing(ctx context.Context, id string) ([]reader, error) {
 	if len(env.readers()) == 0 {
-		if _, err := newMarketing(env, id, "leaver", linkReaders).handOver(ctx, time.Time{}); err != nil {
+		if _, err := NewMarketing(env, id, "leaver", linkReaders).HandOver(ctx, time.Time{}); err != nil {
 			return nil, err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, whenBound)
 	defer cancel()
 	for {
-		if readers := env.readers(); len(readers) == linkReaders || !sleep.For(ctx, pollEvery) {
+		if readers := env.readers(); len(readers) == linkReaders || !sleep.For(ctx, PollEvery) {
 			return readers, nil
 		}
 	}

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -27,8 +27,8 @@ const (
 	// baselineBound is how long an undisturbed system may take to settle the
 	// baseline's emails.
 	baselineBound = 30 * time.Second
-	// faultTimeout bounds each step of the faults.
-	faultTimeout = 3 * time.Minute
+	// DefaultFaultTimeout bounds each step of the faults.
+	DefaultFaultTimeout = 3 * time.Minute
 	// minimumTimeout bounds the wait for the minimum of confirmed bookings after the faults.
 	minimumTimeout = 3 * time.Minute
 	// removeBound and saveBound bound what is done even after an interrupt.
@@ -53,9 +53,9 @@ type variantRun struct {
 
 	journal  *evidence.Recorder
 	env      *Env
-	clients  *clients
+	clients  *Clients
 	runs     []*faults.Run
-	findings runnerFindings
+	findings Findings
 	states   states
 	usage    usageMeter
 	restored bool // the infrastructure, after an exclusive variant
@@ -117,7 +117,7 @@ func (x *variantRun) open(ctx context.Context) error {
 	if err := os.MkdirAll(x.dir, 0o755); err != nil {
 		return fmt.Errorf("the variant's folder: %w", err)
 	}
-	if err := x.scenario.saveSchedule(x.dir); err != nil {
+	if err := x.scenario.SaveSchedule(x.dir); err != nil {
 		return err
 	}
 	var err error
@@ -147,10 +147,10 @@ func (x *variantRun) open(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, x.journal.Close())
 	}
-	x.env.findings = &x.findings
+	x.env.Findings = &x.findings
 	x.env.Missed = x.findings.miss
 	x.env.States = &x.states
-	x.clients = newClients(x.env.Target, x.clock, x.record)
+	x.clients = NewClients(x.env.Target, x.clock, x.record)
 	for _, f := range x.scenario.Faults(x.env) {
 		if slices.Contains(x.runner.DisabledFaults, f.Name()) {
 			f = faults.Disable(f)
@@ -201,7 +201,7 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamBackup:        strconv.FormatBool(s.System.Backup),
 			evidence.ParamAwaitsBacklog: "true",
 			evidence.ParamAwaitsEvents:  "true",
-			evidence.ParamSweepGrace:    cmp.Or(s.System.SweepGrace, notifydDefaults().SweepGrace).String(),
+			evidence.ParamSweepGrace:    cmp.Or(s.System.SweepGrace, NotifydDefaults().SweepGrace).String(),
 			evidence.ParamSuppresses:    "true",
 			evidence.ParamSubject:       "booking",
 			evidence.ParamFaults:        strings.Join(x.planned(), ","),
@@ -229,20 +229,20 @@ func (x *variantRun) meta() *evidence.Meta {
 	if s.System.kafkaBatch > 0 {
 		meta.Params[evidence.ParamKafkaBatch] = strconv.Itoa(s.System.kafkaBatch)
 	}
-	if s.System.postfixLog {
+	if s.System.PostfixLog {
 		meta.Params[evidence.ParamPostfixLog] = "true"
 	}
 	if hasEvidenceSource(s.System, x.runner.Launcher) {
 		meta.Params[evidence.ParamAwaitsEvidence] = "true"
 	}
 	if s.p95Limit > 0 {
-		meta.Params[paramP95Limit] = s.p95Limit.String()
+		meta.Params[ParamP95Limit] = s.p95Limit.String()
 	}
-	if s.schedule != nil {
-		meta.Params[paramAimedFaults] = strings.Join(s.schedule.aimedFaults(), ",")
+	if s.Schedule != nil {
+		meta.Params[ParamAimedFaults] = strings.Join(s.Schedule.aimedFaults(), ",")
 	}
-	if s.waiting > 0 {
-		meta.Params[paramWaiting] = strconv.Itoa(s.waiting)
+	if s.MarketingWaiting > 0 {
+		meta.Params[ParamWaiting] = strconv.Itoa(s.MarketingWaiting)
 	}
 	if s.System.Monolith {
 		meta.Params[evidence.ParamSystem], meta.Params[evidence.ParamEvidence] = verify.Monolith, "wal,outbox"
@@ -268,10 +268,10 @@ func (x *variantRun) phases(ctx context.Context) error {
 		{"baseline", x.baseline},
 		{"faults", x.injectFaults},
 		{"heal", x.removeFaults},
-		{phaseReconcile, x.reconcile},
+		{PhaseReconcile, x.reconcile},
 		{"quiesce", x.quiesce},
 	} {
-		if p.name == phaseReconcile && x.env.reader == nil {
+		if p.name == PhaseReconcile && x.env.reader == nil {
 			continue
 		}
 		x.enter(p.name)
@@ -297,17 +297,17 @@ func (x *variantRun) baseline(ctx context.Context) error {
 		x.usage.begin(x.env.Target.Processes())
 		sleep.For(ctx, idleStretch)
 		x.usage.end()
-		x.findings.measure(idleCPU, cpuPercent(x.usage.last, mailService), "%", "of one core, no traffic")
+		x.findings.Measure(IdleCPU, CPUPercent(x.usage.last, MailService), "%", "of one core, no traffic")
 		x.usage.last = nil
 	}
 	began := x.clock()
-	x.clients.drive(ctx, began, x.plan.Baseline, nil)
+	x.clients.Drive(ctx, began, x.plan.Baseline, nil)
 	if len(x.plan.Baseline) == 0 {
 		return ctx.Err()
 	}
 	waited := x.awaitIdle(ctx, baselineBound, x.mails)
 	if waited.state != idle && ctx.Err() == nil {
-		x.findings.miss(missedLimit{From: began, To: x.clock(), Invariant: "baseline", Text: fmt.Sprintf(
+		x.findings.miss(MissedLimit{From: began, To: x.clock(), Invariant: "baseline", Text: fmt.Sprintf(
 			"before any fault the system settles the baseline's %d emails within %s; %s", len(x.plan.Baseline), baselineBound, waited.describe())})
 	}
 	return ctx.Err()
@@ -325,7 +325,7 @@ func (x *variantRun) injectFaults(ctx context.Context) error {
 	if x.scenario.Load.UntilFaultsEnd {
 		x.driveUntilFaultsEnd(ctx)
 	} else {
-		x.clients.drive(ctx, x.clock(), x.plan.DuringFaults, nil, x.plan.Notifications...)
+		x.clients.Drive(ctx, x.clock(), x.plan.DuringFaults, nil, x.plan.Notifications...)
 		x.awaitFaults(ctx)
 	}
 	if x.scenario.FaultsUntilSettled {
@@ -350,18 +350,18 @@ func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 		<-injected
 		waiting, cancel := context.WithTimeout(driving, minimumTimeout)
 		defer cancel()
-		for x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed) && sleep.For(waiting, pollEvery) {
+		for x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed) && sleep.For(waiting, PollEvery) {
 			continue
 		}
 	}()
-	x.clients.drive(ctx, x.clock(), x.plan.DuringFaults, enough, x.plan.Notifications...)
+	x.clients.Drive(ctx, x.clock(), x.plan.DuringFaults, enough, x.plan.Notifications...)
 	driven()
 	<-enough
 }
 
 // awaitFaults waits until all faults have ended, or until one step has timed out: the others may wait for it.
 func (x *variantRun) awaitFaults(ctx context.Context) {
-	timeout := cmp.Or(x.scenario.FaultTimeout, faultTimeout)
+	timeout := cmp.Or(x.scenario.FaultTimeout, DefaultFaultTimeout)
 	for _, f := range x.runs {
 		if err := x.awaitFault(ctx, f, timeout); err != nil {
 			x.findings.find(verify.Invalid, "faults", "", fmt.Sprintf("each step of the faults ends within %s: %v", timeout, err))
@@ -375,7 +375,7 @@ func (x *variantRun) awaitFault(ctx context.Context, f *faults.Run, timeout time
 	steps := x.stepsMade()
 	deadline := time.Now().Add(timeout)
 	for {
-		poll, cancel := context.WithTimeout(ctx, pollEvery)
+		poll, cancel := context.WithTimeout(ctx, PollEvery)
 		err := f.Wait(poll)
 		cancel()
 		if made := x.stepsMade(); made > steps {
@@ -439,7 +439,7 @@ func (x *variantRun) quiesce(ctx context.Context) error {
 		if waited.state == moving {
 			x.findings.find(verify.Undecided, "comes-to-rest", "", text)
 		} else {
-			x.findings.miss(missedLimit{From: now - int64(waited.still), To: now, Invariant: "comes-to-rest", Text: text})
+			x.findings.miss(MissedLimit{From: now - int64(waited.still), To: now, Invariant: "comes-to-rest", Text: text})
 		}
 	}
 	return nil
@@ -483,8 +483,8 @@ func (x *variantRun) save(ctx context.Context) error {
 // its schedule.
 func (x *variantRun) measure() {
 	tally := x.clients.driver.Tally()
-	x.findings.measure("arrivals not made", float64(tally.Planned-tally.Made), "", "customers that the load generator had planned and did not start")
-	x.findings.measure("longest lag behind the schedule", float64(tally.WorstLag)/1e6, "ms", "")
+	x.findings.Measure("arrivals not made", float64(tally.Planned-tally.Made), "", "customers that the load generator had planned and did not start")
+	x.findings.Measure("longest lag behind the schedule", float64(tally.WorstLag)/1e6, "ms", "")
 	if short := tally.Shortfall(); short != "" {
 		x.findings.find(verify.Invalid, "arrivals", "", "the load generator fell behind; "+short)
 	}

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -20,10 +20,10 @@ const (
 )
 
 const (
-	pollEvery = 250 * time.Millisecond
-	// idlePolls in a row must find nothing pending: a message on its way from
+	PollEvery = 250 * time.Millisecond
+	// IdlePolls in a row must find nothing pending: a message on its way from
 	// one hop to the next may be in neither for an instant.
-	idlePolls = 2
+	IdlePolls = 2
 	// brokerPolls are needed in addition, because the broker's figures are up to a second old.
 	brokerPolls = 4
 	// maxStalled bounds the findings of one stall; the rest is counted.
@@ -35,7 +35,7 @@ type waitResult struct {
 	pending map[string]string // what each email waits for
 	between map[string]string // what topics and queues hold
 	still   time.Duration     // for how long nothing had changed
-	polls   int               // that must find nothing, beyond idlePolls
+	polls   int               // that must find nothing, beyond IdlePolls
 }
 
 func (r waitResult) describe() string {
@@ -70,7 +70,7 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 		isStalled := x.runner.EndStalled && r.still >= x.stallAfter()+x.scenario.System.SweepGrace+x.scenario.relayWait
 		over := time.Duration(now-start) >= bound || isStalled
 		switch {
-		case empty >= idlePolls+r.polls:
+		case empty >= IdlePolls+r.polls:
 			r.state = idle
 			return r
 		case over && r.still >= x.stallAfter():
@@ -86,9 +86,9 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 // pollPause keeps the questions from slowing a system that has much left: counting 50,000 rows takes its time.
 func pollPause(pending int, took time.Duration) time.Duration {
 	if pending == 0 {
-		return pollEvery
+		return PollEvery
 	}
-	return min(max(pollEvery, 10*took), 4*pollEvery)
+	return min(max(PollEvery, 10*took), 4*PollEvery)
 }
 
 // mails returns what the emails wait for. A database that does not answer counts as not idle.

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	phaseReconcile   = "reconcile"
+	PhaseReconcile   = "reconcile"
 	reconcileTimeout = 3 * time.Minute
 )
 
@@ -28,7 +28,7 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 	if x.runner.NoTraffic {
 		return nil
 	}
-	customers, err := drawBookings(x.env.Rand(phaseReconcile), ticketRate*int(reconcileTimeout.Seconds()), ticketRate, "after-faults")
+	customers, err := drawBookings(x.env.Rand(PhaseReconcile), TicketRate*int(reconcileTimeout.Seconds()), TicketRate, "after-faults")
 	if err != nil {
 		return err
 	}
@@ -42,11 +42,11 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 		awaited := x.timedKeys()
 		watching.Go(func() { x.cueOnArrival(awaited, resolved) })
 	}
-	x.clients.drive(ctx, x.clock(), customers, resolved)
+	x.clients.Drive(ctx, x.clock(), customers, resolved)
 	<-resolved
 	watching.Wait()
 	if reader := x.env.reader.process; !reader.Running() {
-		x.findings.breach("no-crash", "", fmt.Sprintf("the log reader ended by itself with %v; see %s", reader, readerOutputFile))
+		x.findings.Breach("no-crash", "", fmt.Sprintf("the log reader ended by itself with %v; see %s", reader, ReaderOutputFile))
 	}
 	return err
 }
@@ -94,15 +94,15 @@ SELECT dedupe_key, status FROM notifications WHERE channel = 'EMAIL'
     OR (status = 'SENDING' AND recipient NOT LIKE 'after-faults%')
     OR (status IN ('PENDING', 'FAILED') AND unsettled > 0))`
 
-// connectToEmails connects to the database that has the rows of the emails.
-func (env *Env) connectToEmails(ctx context.Context) (*pgx.Conn, error) {
+// ConnectToEmails connects to the database that has the rows of the emails.
+func (env *Env) ConnectToEmails(ctx context.Context) (*pgx.Conn, error) {
 	databases := env.Target.Databases()
 	hasEmails := func(db targets.Database) bool { return slices.Contains(db.Tables, verify.DefaultColumns().Mails.Table) }
 	return pgx.Connect(ctx, databases[slices.IndexFunc(databases, hasEmails)].URL)
 }
 
 func (x *variantRun) awaitResolved(ctx context.Context) error {
-	conn, err := x.env.connectToEmails(ctx)
+	conn, err := x.env.ConnectToEmails(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,10 +124,10 @@ func (x *variantRun) awaitResolved(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// bookedForReader reports a ticket that the harness added before or after the load, because the log reader needs it.
-// Such tickets meet an idle system, and would improve the p95.
-func bookedForReader(h *evidence.History, intended int64) bool {
+// BookedForReader reports a ticket that the harness added before or after the load, because the log reader needs it.
+// Such tickets meet an idle system, and would improve the P95.
+func BookedForReader(h *evidence.History, intended int64) bool {
 	loadBegan, _, _ := h.Phase("faults")
-	loadEnded, _, ok := h.Phase(phaseReconcile)
+	loadEnded, _, ok := h.Phase(PhaseReconcile)
 	return ok && (intended < loadBegan || intended >= loadEnded)
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// baseCost is the cores that a variant needs without customers, and emailCost those for each
+	// BaseCost is the cores that a variant needs without customers, and emailCost those for each
 	// email a second, in its services and in the shared servers.
-	baseCost, emailCost = 0.25, 0.013
+	BaseCost, emailCost = 0.25, 0.013
 	// serversCost is the cores that the servers need even when idle.
 	serversCost = 0.2
 
@@ -24,14 +24,14 @@ const (
 )
 
 // cost is how many cores a variant keeps busy under its load.
-func (s Scenario) cost() float64 { return cmp.Or(s.Cost, baseCost+emailCost*s.Load.PerSecond) }
+func (s Scenario) cost() float64 { return cmp.Or(s.Cost, BaseCost+emailCost*s.Load.PerSecond) }
 
 // MachineCores is the [Runner.Cores] of this machine. On a single core nothing fits beside a variant.
 func MachineCores() float64 {
 	if cores := proctime.Cores(); cores > 1 {
 		return float64(cores) - serversCost
 	}
-	return baseCost
+	return BaseCost
 }
 
 // MachineHasRoom watches the machine for a moment and reports whether it has time for
@@ -74,7 +74,7 @@ func (r *Runner) runTogether(ctx context.Context, places []place, run func(place
 	freed := make(chan share, 2*len(places))
 	running := map[string]bool{}
 	fits := func(p place) bool {
-		if p.scenario.serial && running[p.scenario.Name] {
+		if p.scenario.Serial && running[p.scenario.Name] {
 			return false
 		}
 		return used.variants == 0 || used.variants < r.Parallel && (r.Cores == 0 || used.cores+p.scenario.cost() <= r.Cores)

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -90,7 +90,7 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (summary.Run, error
 		s := summarize(r.Earlier, results)
 		s.Seed, s.RunID, s.Versions, s.Command = r.Seed, filepath.Base(r.Dir), r.Launcher.Versions(), r.Again()
 		s.Format = summary.Format
-		s.Seconds += seconds(r.Clock() - began)
+		s.Seconds += Seconds(r.Clock() - began)
 		return s
 	}
 	save := func() {
@@ -227,7 +227,7 @@ const (
 
 func (p place) turn() turn {
 	switch s := p.scenario; {
-	case s.first:
+	case s.RunsFirst:
 		return beforeAll
 	case s.Exclusive:
 		return exclusive
@@ -286,7 +286,7 @@ func (r *Runner) CheckDisabledFaults(chosen []Scenario) error {
 	known := map[string]bool{}
 	for _, s := range chosen {
 		for _, v := range s.Variants {
-			for _, name := range s.of(v, r.Seed).FaultNames {
+			for _, name := range s.For(v, r.Seed).FaultNames {
 				known[name] = true
 			}
 		}
@@ -305,7 +305,7 @@ func (r *Runner) CheckDisabledFaults(chosen []Scenario) error {
 func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, c cues) summary.Scenario {
 	began := r.Clock()
 	x := &variantRun{
-		runner: r, scenario: s.of(v, r.Seed), variant: v, clock: r.Clock,
+		runner: r, scenario: s.For(v, r.Seed), variant: v, clock: r.Clock,
 		dir: filepath.Join(r.Dir, variantFolder(s, v)), cues: c,
 	}
 	if why := x.unavailable(ctx); why != nil {
@@ -321,13 +321,13 @@ func (r *Runner) name(x *variantRun, began int64, result summary.Scenario) summa
 	if result.Guarantee == "" {
 		result.Guarantee = verify.Guarantee(*x.meta())
 	}
-	result.Seed, result.Seconds = x.seed(), seconds(r.Clock()-began)
+	result.Seed, result.Seconds = x.seed(), Seconds(r.Clock()-began)
 	result.Dir = filepath.Base(x.dir)
 	result.Command = r.Again(s.Name + "/" + v.Name())
 	return result
 }
 
-func seconds(ns int64) float64 { return time.Duration(ns).Round(time.Millisecond).Seconds() }
+func Seconds(ns int64) float64 { return time.Duration(ns).Round(time.Millisecond).Seconds() }
 
 func harnessError(err error) verify.Finding {
 	return verify.Finding{Invariant: "harness", Verdict: verify.HarnessError, Text: err.Error(), Limit: errors.Is(err, context.DeadlineExceeded)}

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -242,10 +242,10 @@ func (quietWatcher) Done(summary.Scenario)             {}
 // small is a scenario that takes seconds of the fake clock.
 func small(fs ...faults.Fault) Scenario {
 	return Scenario{
-		Name: "test", Title: "a test", Variants: []Variant{atLeastOnce()},
+		Name: "test", Title: "a test", Variants: []Variant{AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 20, Faults: len(fs)},
 		Checks:   []string{"nothing-lost", "duplicates-explained", "quiesced"},
-		System:   fast(),
+		System:   FastSystem(),
 		Load:     Load{Baseline: 5, Bookings: 20, PerSecond: 50},
 		Faults:   func(*Env) []faults.Fault { return fs },
 	}
@@ -269,6 +269,16 @@ func inBubble(t *testing.T, launcher *fakeLauncher, s Scenario, change func(*Run
 		sum, _ = r.Run(t.Context(), []Scenario{s})
 	})
 	return sum, dir
+}
+
+// evaluateAgain evaluates a saved run from its evidence.
+func evaluateAgain(dir string) (summary.Run, error) {
+	sum, err := summary.Read(dir)
+	if err != nil {
+		return sum, err
+	}
+	err = Evaluator{}.EvaluateRun(dir, &sum)
+	return sum, err
 }
 
 func loadVariant(t *testing.T, dir string) *evidence.History {
@@ -358,15 +368,6 @@ func TestDisabledFaultMakesTheRunInvalid(t *testing.T) {
 	require.NotEmpty(t, findings(sc, verify.Invalid))
 	require.Equal(t, []string{"witness a"}, log.calls, "an disabledFault fault is only asked for its witness")
 	require.Equal(t, 25, sc.Counts.Delivered, "the system itself worked")
-}
-
-func TestDisablingAFaultThatDoesNotExistIsRefused(t *testing.T) {
-	r := Runner{DisabledFaults: []string{"lose-25"}}
-	err := r.CheckDisabledFaults(All(Draw{}))
-	require.ErrorContains(t, err, "lose-25")
-	require.ErrorContains(t, err, "lose-250")
-	r.DisabledFaults = []string{"lose-250"}
-	require.NoError(t, r.CheckDisabledFaults(All(Draw{})))
 }
 
 func TestNoTrafficIsInvalid(t *testing.T) {
@@ -483,7 +484,7 @@ func TestEvidenceIsOnDiskBeforeItIsEvaluated(t *testing.T) {
 		launcher := &fakeLauncher{settle: 100 * time.Millisecond, clock: clock}
 		x := &variantRun{
 			runner:   &Runner{Launcher: launcher, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{}, Again: func(...string) string { return "" }},
-			scenario: small(), variant: atLeastOnce(), clock: clock, dir: filepath.Join(dir, "variant"), plan: mustPlan(t, 7, "test", small().Load),
+			scenario: small(), variant: AtLeastOnce(), clock: clock, dir: filepath.Join(dir, "variant"), plan: mustPlan(t, 7, "test", small().Load),
 		}
 		require.NoError(t, x.open(t.Context()))
 		require.NoError(t, x.phases(t.Context()))
@@ -506,7 +507,7 @@ func TestJudgingAgainGivesTheSameVerdict(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sum, dir := inBubble(t, launcher, small(&fakeFault{name: "a", log: &callLog{}}), nil)
 			require.NoError(t, reports.Write(dir, sum))
-			again, err := EvaluateAgain(dir)
+			again, err := evaluateAgain(dir)
 			require.NoError(t, err)
 			require.Equal(t, sum.Verdict, again.Verdict)
 			require.Equal(t, sum.Scenarios[0].Findings, again.Scenarios[0].Findings)
@@ -565,7 +566,7 @@ func TestJudgingAgainIsNotGreenOnOtherEvidence(t *testing.T) {
 			require.NoError(t, reports.Write(dir, sum))
 			damage(t, filepath.Join(dir, sum.Scenarios[0].Dir, evidence.FileName))
 			for range 2 { // the first evaluation must not whitewash the second
-				again, err := EvaluateAgain(dir)
+				again, err := evaluateAgain(dir)
 				require.NoError(t, err)
 				require.Equal(t, verify.HarnessError, again.Verdict)
 				require.NotEmpty(t, findings(only(t, again), verify.HarnessError))
@@ -729,7 +730,7 @@ func TestAnInterruptEndsAllVariantsThatRun(t *testing.T) {
 func TestHistorySaysHowLongTheSenderWaitsForAReply(t *testing.T) {
 	t.Parallel()
 	for want, v := range map[string]Variant{"2s": {}, "0s": {HTTP: true}} {
-		x := &variantRun{runner: &Runner{}, scenario: Scenario{System: fast()}, variant: v}
+		x := &variantRun{runner: &Runner{}, scenario: Scenario{System: FastSystem()}, variant: v}
 		require.Equal(t, want, x.meta().Params[evidence.ParamReplyDeadline])
 	}
 }

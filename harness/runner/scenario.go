@@ -1,36 +1,4 @@
-// Package scenarios runs the whole notification system while faults are injected, and
-// evaluates the saved evidence.
-//
-// A scenario is a value that says what is broken and what must hold. Each has a file of
-// its own and one line in [All]. It runs once under each of its policies: these are its
-// variants. [Runner] takes each variant through the phases
-//
-//	start → baseline → faults → heal → quiesce → evaluate
-//
-// A variant that reads Postfix's log also has the phase reconcile, after heal.
-// The phases are in runner_phases.go, and the verdict is found in runner_evaluate.go.
-//
-// A [Schedule] describes load and faults as data, and becomes a scenario. The gate decides each of the
-// [Criteria] from the results of scenarios. A file's name begins with the part to which it belongs:
-//
-//	scenario_  one scenario, or a family of them, and what no other needs; start with scenario_whole_flood.go
-//	schedule_  the file format, and the system, faults and checks that a schedule gets
-//	load_      customers, campaigns and requests
-//	fault_     faults that several scenarios use, beyond those of package faults
-//	check_     checks that several scenarios use, beyond those of package verify
-//	runner_    starting the system, the phases, and saving and evaluating the evidence
-//	gate_      the acceptance criteria
-//
-// The package guarantees: one seed rebuilds workload and faults; every fault is removed,
-// also after a panic; evidence is on disk before it is evaluated; a run that did
-// not test anything (no traffic, a fault without a witness) never passes.
-//
-// What it does not cover: the schedule of goroutines and processes is not
-// replayed by the seed, only what the harness does and when.
-//
-// Package scenarios must not import system/: it knows the system under test
-// only through package targets.
-package scenarios
+package runner
 
 import (
 	"context"
@@ -108,15 +76,15 @@ type Scenario struct {
 	// or nil. May be nil.
 	Drawn func(v Variant, seed uint64) *Schedule
 
-	schedule *Schedule     // that Drawn returned
-	waiting  int           // marketing emails that must wait while tickets are measured
-	p95Limit time.Duration // of all tickets; 0 means none
-	first    bool          // it runs before all others, and alone until its timed tickets have arrived
-	serial   bool          // its variants never run beside each other
-	// validity names the checks that a drawn schedule gets in addition to its own.
-	validity []string
-	// systemOf replaces System for one variant. May be nil.
-	systemOf func(v Variant) System
+	Schedule         *Schedule     // that Drawn returned
+	MarketingWaiting int           // marketing emails that must wait while tickets are measured
+	p95Limit         time.Duration // of all tickets; 0 means none
+	RunsFirst        bool          // it runs before all others, and alone until its timed tickets have arrived
+	Serial           bool          // its variants never run beside each other
+	// ValidityChecks names the checks that a drawn schedule gets in addition to its own.
+	ValidityChecks []string
+	// SystemOf replaces System for one variant. May be nil.
+	SystemOf func(v Variant) System
 }
 
 // Variant is one combination of policy and server.
@@ -128,8 +96,8 @@ type Variant struct {
 	HTTP bool
 	// Release is the commit of an earlier release whose services run at the start; "": today's.
 	Release   string
-	procedure string // of the scenarios recovery, handover and cancel-in-outage
-	// defaultPolicies leaves each policy to the system. Policy then tells the checks the default for tickets.
+	Procedure string // of the scenarios recovery, handover and cancel-in-outage
+	// DefaultPolicies leaves each policy to the system. Policy then tells the checks the default for tickets.
 	defaultPolicies bool
 }
 
@@ -144,8 +112,8 @@ func (v Variant) Name() string {
 	if v.Release != "" {
 		name += "-from-" + v.Release
 	}
-	if v.procedure != "" {
-		name += "-" + v.procedure
+	if v.Procedure != "" {
+		name += "-" + v.Procedure
 	}
 	return name
 }
@@ -212,10 +180,10 @@ type System struct {
 	ServiceTime time.Duration
 	Connections int
 
-	bounceEmails bool   // the SMTP server posts its bounces to the mail service
-	postfixLog   bool   // a [logReader] runs beside the system
+	BounceEmails bool   // the SMTP server posts its bounces to the mail service
+	PostfixLog   bool   // a [logReader] runs beside the system
 	readsLogLate bool   // the write-ahead log is read after the load, from which it would take CPU time
-	overLimit    string // what a connection above Connections gets
+	OverLimit    string // what a connection above Connections gets
 	shortTimers  bool   // it has [Schedule.Timers]
 	kafkaBatch   int    // see [evidence.ParamKafkaBatch]; 0: no backlog is planned
 }
@@ -240,21 +208,21 @@ type Load struct {
 
 // The variants that scenarios choose from; each is a row of the guarantee's table
 // (verify.Guarantee).
-func idempotent() Variant { return Variant{Policy: "idempotent", Deduplicating: true} }
-func atMostOnce() Variant { return Variant{Policy: "at-most-once"} }
-func idempotentHTTP() Variant {
+func Idempotent() Variant { return Variant{Policy: "idempotent", Deduplicating: true} }
+func AtMostOnce() Variant { return Variant{Policy: "at-most-once"} }
+func IdempotentHTTP() Variant {
 	return Variant{Policy: "idempotent", Deduplicating: true, HTTP: true}
 }
-func atMostOnceHTTP() Variant { return Variant{Policy: "at-most-once", HTTP: true} }
-func atLeastOnce() Variant    { return Variant{Policy: "at-least-once"} }
+func AtMostOnceHTTP() Variant { return Variant{Policy: "at-most-once", HTTP: true} }
+func AtLeastOnce() Variant    { return Variant{Policy: "at-least-once"} }
 
-// defaultPolicies is SMTP with at-least-once for tickets and at-most-once for marketing.
-func defaultPolicies() Variant { return Variant{Policy: "at-least-once", defaultPolicies: true} }
+// DefaultPolicies is SMTP with at-least-once for tickets and at-most-once for marketing.
+func DefaultPolicies() Variant { return Variant{Policy: "at-least-once", defaultPolicies: true} }
 
-// fast is the default configuration of scenarios, with deadline and lease as short as real
+// FastSystem is the default configuration of scenarios, with deadline and lease as short as real
 // sends allow. If a lease ends before the outcome is recorded, another worker sends the email
 // again. On an overloaded machine, starting to send or recording the outcome can take 6 s.
-func fast() System {
+func FastSystem() System {
 	return System{
 		SendDeadline: 2 * time.Second,
 		Lease:        9 * time.Second,
@@ -279,9 +247,9 @@ func (s System) ticketPrefetch() int {
 	return max(1, n-1)
 }
 
-// everyEmail names the checks of every scenario. A run without the evidence for one of them
+// EveryEmail names the checks of every scenario. A run without the evidence for one of them
 // is invalid.
-func everyEmail() []string {
+func EveryEmail() []string {
 	return []string{
 		"nothing-lost", "enough-delivered", "duplicates-explained", "no-needless-send", "no-unrequested-email",
 		"sent-is-true", "failures-have-a-cause", "unknown-justified", "dead-justified", "quiesced",
@@ -292,30 +260,30 @@ func everyEmail() []string {
 	}
 }
 
-// withoutSweeper switches the sweeper off, because it would hide a lost message.
-func withoutSweeper() map[string]string { return map[string]string{"NOTIFYD_SWEEPER": "off"} }
+// WithoutSweeper switches the sweeper off, because it would hide a lost message.
+func WithoutSweeper() map[string]string { return map[string]string{"NOTIFYD_SWEEPER": "off"} }
 
-// withEarlySweeper is everyEmail for a sweeper that is early on purpose, and so
+// EveryEmailWithEarlySweeper is EveryEmail for a sweeper that is early on purpose, and so
 // recovers emails that only wait for a worker.
-func withEarlySweeper() []string {
-	return slices.DeleteFunc(everyEmail(), func(name string) bool { return name == "sweeper-explained" })
+func EveryEmailWithEarlySweeper() []string {
+	return slices.DeleteFunc(EveryEmail(), func(name string) bool { return name == "sweeper-explained" })
 }
 
 // variantFolder returns the name of a variant's folder.
 func variantFolder(s Scenario, v Variant) string { return s.Name + "-" + v.Name() }
 
-// rng is the stream of random numbers for one purpose: adding a purpose changes
+// NewRand is the stream of random numbers for one purpose: adding a purpose changes
 // no other.
-func rng(seed uint64, scenario, purpose string) *rand.Rand {
+func NewRand(seed uint64, scenario, purpose string) *rand.Rand {
 	h := fnv.New64a()
 	h.Write([]byte(scenario + "\x00" + purpose))
 	return rand.New(rand.NewPCG(seed, h.Sum64()))
 }
 
-// of returns the scenario that one variant runs: see [Scenario.Drawn].
-func (s Scenario) of(v Variant, seed uint64) Scenario {
-	if s.systemOf != nil {
-		s.System = s.systemOf(v)
+// For returns the scenario that one variant runs: see [Scenario.Drawn].
+func (s Scenario) For(v Variant, seed uint64) Scenario {
+	if s.SystemOf != nil {
+		s.System = s.SystemOf(v)
 	}
 	if s.Drawn == nil {
 		return s
@@ -328,8 +296,8 @@ func (s Scenario) of(v Variant, seed uint64) Scenario {
 	if err != nil {
 		panic(err) // a test draws the schedules of many seeds
 	}
-	drawn.schedule = schedule
+	drawn.Schedule = schedule
 	drawn.Title = s.Title
-	drawn.Checks = append(drawn.Checks, s.validity...)
+	drawn.Checks = append(drawn.Checks, s.ValidityChecks...)
 	return drawn
 }

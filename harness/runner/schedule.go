@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -64,7 +64,7 @@ type Schedule struct {
 	// Settings are names of [Settings].
 	Settings []string `json:"settings,omitempty"`
 
-	generated     *generatedCustomers // in place of Customers
+	Generated     *GeneratedCustomers `json:"-"` // in place of Customers
 	ignoredFields []string            // the warnings about its file
 	zeroShares    []int               // the indexes of the faults for which its file says "share": 0
 }
@@ -227,7 +227,7 @@ func DrawCustomers(r *rand.Rand, n int, perSecond float64, monolith bool) ([]Boo
 	drawAddresses(r, customers)
 	for i := range customers {
 		if r.IntN(3) == 0 {
-			customers[i].Overtaken, customers[i].Then = drawChanges(r)
+			customers[i].Overtaken, customers[i].Then = DrawChanges(r)
 		}
 		if monolith {
 			customers[i].Overtaken = false
@@ -362,7 +362,7 @@ func (s Schedule) breaksAServer() bool {
 
 func scheduledVariants() map[string]Variant {
 	all := map[string]Variant{}
-	for _, v := range []Variant{atLeastOnce(), atMostOnce(), idempotent(), idempotentHTTP(), atMostOnceHTTP(), defaultPolicies()} {
+	for _, v := range []Variant{AtLeastOnce(), AtMostOnce(), Idempotent(), IdempotentHTTP(), AtMostOnceHTTP(), DefaultPolicies()} {
 		all[v.Name()] = v
 	}
 	return all
@@ -402,25 +402,25 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 			system.SweepGrace = time.Minute
 		}
 		system.Env["NOTIFYD_MARKETING_RATE"] = "200"
-		if s.Marketing < floodMails {
+		if s.Marketing < FloodMails {
 			maps.Copy(system.Env, map[string]string{
-				"NOTIFYD_MARKETING_RATE": fmt.Sprint(slowMarketing), "NOTIFYD_MARKETING_CONSUMERS": "1", "NOTIFYD_MARKETING_PARALLEL": fmt.Sprint(slowWorkers),
+				"NOTIFYD_MARKETING_RATE": fmt.Sprint(SlowMarketing), "NOTIFYD_MARKETING_CONSUMERS": "1", "NOTIFYD_MARKETING_PARALLEL": fmt.Sprint(SlowWorkers),
 			})
 		}
 	}
 	system.NeedsSweeper = s.Needs(faults.NeedsDesk | faults.NeedsSweeper)
 	if s.Marketing > 0 {
-		scenario.FaultNames = []string{faultFlood}
+		scenario.FaultNames = []string{FaultFlood}
 	}
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)
-		if f.Name == faultDomain && !s.DefaultSettings {
+		if f.Name == FaultDomain && !s.DefaultSettings {
 			system.ReplyDeadline = faults.DomainStall * 3 / 2
 		}
 		maps.Copy(system.Env, scheduledKind(f.Name).Settings)
 	}
 	scenario.System = system
-	s.reconciled(&scenario)
+	s.AddReconciliation(&scenario)
 	s.withOwnMessages(&scenario)
 	scenario.Faults = func(env *Env) []faults.Fault { return env.scheduled(s) }
 	s.behindMarketing(&scenario)
@@ -432,13 +432,13 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 func (s Schedule) system() (system System) {
 	switch {
 	case !s.DefaultSettings:
-		system = fast()
+		system = FastSystem()
 		system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
 		system.Env = map[string]string{}
 	case s.Monolith:
-		system = monolithdDefaults()
+		system = MonolithdDefaults()
 	default:
-		system = notifydDefaults()
+		system = NotifydDefaults()
 	}
 	system.ServiceTime = 0
 	system.Proxies = s.breaksAServer()
@@ -452,9 +452,9 @@ func (s Schedule) system() (system System) {
 		system.MailServices = 1
 	}
 	system.BookingServices = system.MailServices
-	system.bounceEmails = s.has(faultReports)
+	system.BounceEmails = s.has(FaultReports)
 	if s.NoSweeper {
-		maps.Copy(system.Env, withoutSweeper())
+		maps.Copy(system.Env, WithoutSweeper())
 	}
 	s.withThresholds(&system)
 	s.withConfiguration(&system)

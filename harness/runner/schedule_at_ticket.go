@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -19,14 +19,14 @@ import (
 
 // The faults that can wait for the send of a ticket: see [Scheduled.AtTicket].
 const (
-	faultReplyLost           = "reply-lost"
-	faultKilledAfterStoring  = "killed-after-storing"
-	faultKilledBeforeStoring = "killed-before-storing"
-	faultCustomersCancel     = "customers-cancel"
+	FaultReplyLost           = "reply-lost"
+	FaultKilledAfterStoring  = "killed-after-storing"
+	FaultKilledBeforeStoring = "killed-before-storing"
+	FaultCustomersCancel     = "customers-cancel"
 )
 
-func ticketFaults() []string {
-	return []string{faultReplyLost, faultKilledAfterStoring, faultKilledBeforeStoring, faultCustomersCancel}
+func TicketFaults() []string {
+	return []string{FaultReplyLost, FaultKilledAfterStoring, FaultKilledBeforeStoring, FaultCustomersCancel}
 }
 
 const (
@@ -37,20 +37,20 @@ const (
 
 var errNoTicket = errors.New("no ticket was sent within a minute")
 
-// atTicket builds one of [ticketFaults] so that it hits the send of a ticket.
+// atTicket builds one of [TicketFaults] so that it hits the send of a ticket.
 func (env *Env) atTicket(name, id string) faults.Outage {
-	if name == faultCustomersCancel {
+	if name == FaultCustomersCancel {
 		return cancelInSend{env: env, id: id, awaitStored: env.awaitCancelRequested}.outage()
 	}
 	o := faults.Outage{Title: name, Harm: scheduledKind(name).Harm}
 	rule := script.Rule{ID: id, Count: 1, Match: script.Match{Key: ticketKeys}, Action: script.Action{Kind: script.Drop, Stage: smtp.StageStored}}
-	if name == faultReplyLost {
+	if name == FaultReplyLost {
 		o.Target = "mail server"
 		o.Inject = func(ctx context.Context) (faults.Witness, error) { return env.loseReply(ctx, rule) }
 		return o
 	}
 	rule.Action.Kind = script.HoldUntilReleased
-	if name == faultKilledBeforeStoring {
+	if name == FaultKilledBeforeStoring {
 		rule.Action.OnRelease = script.DiscardOnRelease
 		rule.Action.Stage = env.stageBeforeStoring()
 	}
@@ -126,8 +126,8 @@ func (p releasing) Kill(ctx context.Context) error {
 	return p.Process.Kill(ctx)
 }
 
-// paramAimedFaults names, in a history, each fault of the schedule that is aimed at a ticket.
-const paramAimedFaults = "aimed-faults"
+// ParamAimedFaults names, in a history, each fault of the schedule that is aimed at a ticket.
+const ParamAimedFaults = "aimed-faults"
 
 func (s Schedule) aimedFaults() (names []string) {
 	for _, f := range s.Faults {

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -103,7 +103,7 @@ func sendingEnv(t *testing.T) (*Env, *sendingTarget) {
 
 func TestAnAimedFaultSparesMarketingAndHitsTheNextTicket(t *testing.T) {
 	t.Parallel()
-	for name, stored := range map[string]bool{faultReplyLost: true, faultKilledAfterStoring: true, faultKilledBeforeStoring: false} {
+	for name, stored := range map[string]bool{FaultReplyLost: true, FaultKilledAfterStoring: true, FaultKilledBeforeStoring: false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			env, target := sendingEnv(t)

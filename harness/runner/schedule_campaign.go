@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -24,7 +24,7 @@ import (
 func (s Schedule) withCampaign() Schedule {
 	wantsFlood := s.BehindMarketing || s.WholeCampaign
 	if wantsFlood && s.Marketing == 0 && !s.Monolith {
-		s.Marketing = floodMails
+		s.Marketing = FloodMails
 	}
 	return s
 }
@@ -63,7 +63,7 @@ func (s Schedule) lastsAsTheCampaign(f Scheduled) bool {
 const usualCampaignRate, minCampaignRate = 500, 25
 
 func (s Schedule) campaignTimeout() time.Duration {
-	return faultTimeout + time.Duration(s.Marketing)*time.Second/minCampaignRate
+	return DefaultFaultTimeout + time.Duration(s.Marketing)*time.Second/minCampaignRate
 }
 
 // withWholeCampaign changes the scenario of a schedule as [Schedule.WholeCampaign] asks.
@@ -81,8 +81,8 @@ func (s Schedule) withWholeCampaign(scenario *Scenario) {
 	scenario.FaultTimeout = s.campaignTimeout()
 	if s.openEnded() {
 		scenario.Load.UntilFaultsEnd = true
-		scenario.Minimums.Confirmed = int(math.Ceil(s.generated.PerSecond * minOpenLoad.Seconds()))
-		scenario.Adjust = func(p *Plan, _ *rand.Rand) { p.DuringFaults = s.generated.draw(s.Seed) }
+		scenario.Minimums.Confirmed = int(math.Ceil(s.Generated.PerSecond * minOpenLoad.Seconds()))
+		scenario.Adjust = func(p *Plan, _ *rand.Rand) { p.DuringFaults = s.Generated.draw(s.Seed) }
 		scenario.Undelivered = func(_ Variant, p Plan) int { return len(p.DuringFaults) }
 	}
 	if s.deliversEverything() {
@@ -92,18 +92,18 @@ func (s Schedule) withWholeCampaign(scenario *Scenario) {
 
 // slowsMarketing reports that the schedule has marketing emails, and that the harness limits their rate.
 func (s Schedule) slowsMarketing() bool {
-	hasMarketing := s.Marketing > 0 || s.has(faultExpires) || s.has(faultUnsubscribe)
+	hasMarketing := s.Marketing > 0 || s.has(faultExpires) || s.has(FaultUnsubscribe)
 	return hasMarketing && !s.DefaultSettings && !s.WholeCampaign
 }
 
 // keepsFloodWaiting reports that [Schedule.BehindMarketing] takes effect.
-func (s Schedule) keepsFloodWaiting() bool { return s.BehindMarketing && s.Marketing >= floodMails }
+func (s Schedule) keepsFloodWaiting() bool { return s.BehindMarketing && s.Marketing >= FloodMails }
 
 const marketingPolicy = "NOTIFYD_MARKETING_POLICY"
 
 // campaignToEnd is a campaign that nobody stops. As a fault, it lasts until each of its emails has been claimed.
 type campaignToEnd struct {
-	*flooding
+	*Flooding
 	stored  atomic.Int64 // by the mail server
 	stalled error        // why it ended early; read it only after its end
 	backlog int          // when the customers began
@@ -113,8 +113,8 @@ type campaignToEnd struct {
 // newCampaignToEnd lets customers and faults begin once the campaign is accepted. Beside tickets, the upload would slow
 // down to about the rate of sending, and no ticket would meet a backlog.
 func newCampaignToEnd(env *Env, s Schedule) *campaignToEnd {
-	c := &campaignToEnd{flooding: newFlooding(env, s.Marketing, 0)}
-	c.first = true
+	c := &campaignToEnd{Flooding: NewFlooding(env, s.Marketing, 0)}
+	c.SubmitsFirst = true
 	c.timeout = s.campaignTimeout()
 	return c
 }
@@ -165,7 +165,7 @@ func (c *campaignToEnd) keepBacklog(ctx context.Context) error {
 }
 
 func (c *campaignToEnd) countStored(attempts <-chan ledger.Attempt) {
-	prefix := "campaign:" + c.id + ":"
+	prefix := "campaign:" + c.ID + ":"
 	for a := range attempts {
 		if a.Stored && strings.HasPrefix(a.Key, prefix) {
 			c.stored.Add(1)
@@ -174,7 +174,7 @@ func (c *campaignToEnd) countStored(attempts <-chan ledger.Attempt) {
 }
 
 func (c *campaignToEnd) Witness(ctx context.Context) (faults.Witness, error) {
-	w, err := c.flooding.Witness(ctx)
+	w, err := c.Flooding.Witness(ctx)
 	if w.Text != "" {
 		w.Text += fmt.Sprintf("; %d were waiting when the customers began", c.backlog)
 		if c.slowed {
@@ -200,7 +200,7 @@ const campaignStall = 2 * time.Minute
 func (c *campaignToEnd) awaitEnd(ctx context.Context) error {
 	moved := time.Now()
 	wait := overdue.Begin(overdue.Progress)
-	for before := c.stored.Load(); sleep.For(ctx, 2*pollEvery); {
+	for before := c.stored.Load(); sleep.For(ctx, 2*PollEvery); {
 		if now := c.stored.Load(); now != before {
 			before = now
 			moved = time.Now()
@@ -218,7 +218,7 @@ func (c *campaignToEnd) awaitEnd(ctx context.Context) error {
 func (c *campaignToEnd) allClaimed(ctx context.Context) bool {
 	pending, err := c.env.Target.Pending(ctx)
 	for what, states := range pending {
-		if strings.HasPrefix(what, "campaign:"+c.id+",") && strings.Contains(states, "PENDING") {
+		if strings.HasPrefix(what, "campaign:"+c.ID+",") && strings.Contains(states, "PENDING") {
 			return false
 		}
 	}
@@ -262,9 +262,9 @@ func (s Schedule) behindMarketing(scenario *Scenario) {
 	if !s.keepsFloodWaiting() {
 		return
 	}
-	withFlood(scenario)
+	WithFlood(scenario)
 	scenario.System.SendDeadline, scenario.System.Lease = 4*time.Second, 10*time.Second
-	scenario.Undelivered = func(_ Variant, p Plan) int { return p.mayExpire() }
+	scenario.Undelivered = func(_ Variant, p Plan) int { return p.MayExpire() }
 	var lasts time.Duration
 	for _, c := range s.Customers {
 		lasts = max(lasts, c.At.D())
@@ -272,9 +272,9 @@ func (s Schedule) behindMarketing(scenario *Scenario) {
 	scheduled := scenario.Faults
 	scenario.Faults = func(env *Env) []faults.Fault {
 		all := scheduled(env)
-		flood := newFullFlood(env, s.Marketing, lasts)
-		flood.first = true
-		all[slices.IndexFunc(all, func(f faults.Fault) bool { return f.Name() == faultFlood })] = flood
+		flood := NewFullFlood(env, s.Marketing, lasts)
+		flood.SubmitsFirst = true
+		all[slices.IndexFunc(all, func(f faults.Fault) bool { return f.Name() == FaultFlood })] = flood
 		return all
 	}
 }

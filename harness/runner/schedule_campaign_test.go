@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -121,5 +121,5 @@ func TestAWholeCampaignLimitsTheP95ByDefault(t *testing.T) {
 	s, err := Schedule{Variant: "at-most-once", WholeCampaign: true}.Scenario(ownSchedule)
 	require.NoError(t, err)
 	require.Equal(t, 5*time.Second, s.p95Limit)
-	require.Contains(t, s.Checks, allTicketsFast)
+	require.Contains(t, s.Checks, AllTicketsFast)
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -29,7 +29,7 @@ const maxCancellingCustomers = 3
 
 func (c cancelInSend) outage() faults.Outage {
 	return faults.Outage{
-		Title: faultCustomersCancel, Target: "mail server", Harm: evidence.Breaking(evidence.Rejects, evidence.MailServer), Inject: c.inject,
+		Title: FaultCustomersCancel, Target: "mail server", Harm: evidence.Breaking(evidence.Rejects, evidence.MailServer), Inject: c.inject,
 	}
 }
 
@@ -40,7 +40,7 @@ func (c cancelInSend) inject(ctx context.Context) (faults.Witness, error) {
 	r := c.env.Rand(c.id)
 	var keys []string
 	for n := range maxCancellingCustomers {
-		b := Booking{ID: drawUUID(r), Recipient: fmt.Sprintf("%s-%d@customers.test", c.id, n)}
+		b := Booking{ID: DrawUUID(r), Recipient: fmt.Sprintf("%s-%d@customers.test", c.id, n)}
 		key := c.env.Target.Key(b.ID, 1)
 		keys = append(keys, key)
 		inTime, err := c.bookAndCancel(ctx, b, key)
@@ -71,8 +71,8 @@ func (c cancelInSend) bookAndCancel(ctx context.Context, b Booking, key string) 
 		defer c.env.Mail.RemoveRule(id)
 	}
 
-	customer := newClients(c.env.Target, evidence.Now, c.env.Record)
-	if err := customer.step(ctx, b, Confirm, 1); err != nil {
+	customer := NewClients(c.env.Target, evidence.Now, c.env.Record)
+	if err := customer.Step(ctx, b, Confirm, 1); err != nil {
 		return false, err
 	}
 	sending, stopWaiting := context.WithTimeoutCause(ctx, ticketTimeout, fmt.Errorf("%s was not sent within a minute of its confirmation", key))
@@ -86,7 +86,7 @@ func (c cancelInSend) bookAndCancel(ctx context.Context, b Booking, key string) 
 
 	held, stopHolding := context.WithTimeout(ctx, c.holdLimit())
 	defer stopHolding()
-	if err := customer.step(ctx, b, Cancel, 1); err != nil {
+	if err := customer.Step(ctx, b, Cancel, 1); err != nil {
 		return false, err
 	}
 	err = c.awaitStored(held, key)
@@ -118,7 +118,7 @@ const cancelRequestedSQL = `SELECT EXISTS (SELECT FROM notifications WHERE dedup
 // awaitCancelRequested reads the row, because beside a whole campaign the write-ahead log is read only after the load.
 func (env *Env) awaitCancelRequested(ctx context.Context, key string) error {
 	const every = 50 * time.Millisecond
-	conn, err := env.connectToEmails(ctx)
+	conn, err := env.ConnectToEmails(ctx)
 	if err != nil {
 		return err
 	}

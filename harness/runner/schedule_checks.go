@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"slices"
@@ -9,28 +9,28 @@ import (
 
 // The checks that a schedule can get from the [CheckTable].
 const (
-	allTicketsFast        = "all-tickets-fast"
-	bouncesAreReported    = "bounces-are-told"
-	cancellationsOvertake = "cancellations-overtake"
-	exactlyOnce           = "exactly-once"
-	faultsMeetFlood       = "faults-meet-flood"
-	nothingStaysUnknown   = "nothing-stays-unknown"
-	othersStayFast        = "others-stay-fast"
-	rateIsLimited         = "rate-is-limited"
-	reportsAreRecorded    = "reports-are-recorded"
-	ticketsGoFirst        = "tickets-go-first"
-	untouchedStayFast     = "untouched-stay-fast"
+	AllTicketsFast        = "all-tickets-fast"
+	BouncesAreReported    = "bounces-are-told"
+	CancellationsOvertake = "cancellations-overtake"
+	ExactlyOnce           = "exactly-once"
+	FaultsMeetFlood       = "faults-meet-flood"
+	NothingStaysUnknown   = "nothing-stays-unknown"
+	OthersStayFast        = "others-stay-fast"
+	RateIsLimited         = "rate-is-limited"
+	ReportsAreRecorded    = "reports-are-recorded"
+	TicketsGoFirst        = "tickets-go-first"
+	UntouchedStayFast     = "untouched-stay-fast"
 )
 
-// ac6 is the bound on the tickets' p95.
-const ac6 = 5 * time.Second
+// TicketP95Limit is the bound on the tickets' P95.
+const TicketP95Limit = 5 * time.Second
 
 // checks names everything that must hold in a run of the schedule.
 func (s Schedule) checks() []string {
-	all := everyEmail()
+	all := EveryEmail()
 	shortTimersBesideCampaign := s.WholeCampaign && !s.DefaultSettings
 	if shortTimersBesideCampaign || s.slowsMarketing() {
-		all = withEarlySweeper()
+		all = EveryEmailWithEarlySweeper()
 	}
 	all = append(all, "cancel-is-honoured", "cancel-is-prompt")
 	addIf := func(applies bool, names ...string) {
@@ -40,31 +40,31 @@ func (s Schedule) checks() []string {
 			}
 		}
 	}
-	addIf(s.slowsMarketing() && s.Marketing < floodMails, rateIsLimited)
+	addIf(s.slowsMarketing() && s.Marketing < FloodMails, RateIsLimited)
 	addIf(s.Needs(faults.NeedsDesk), "commands-are-true")
 	addIf(s.Marketing > 0 && !s.WholeCampaign, "stop-is-honoured")
 	for _, f := range s.Faults {
 		check := scheduledKind(f.Name).Check
 		addIf(check != "", check)
 	}
-	addIf(s.asksProvider() && s.HTTP(), bouncesAreReported)
-	addIf(s.asksProvider(), reportsAreRecorded)
+	addIf(s.asksProvider() && s.HTTP(), BouncesAreReported)
+	addIf(s.asksProvider(), ReportsAreRecorded)
 	addIf(s.needsOwnTemplates(), "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
 	addIf(s.needsOwnTemplates(), "cancel-beats-schedule")
 	addIf(s.hasExpiringNotification(), "expiry-is-honoured")
-	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", faultsMeetFlood, untouchedStayFast, ticketsGoFirst)
+	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", FaultsMeetFlood, UntouchedStayFast, TicketsGoFirst)
 	// An open-ended load may end before the first customer whose cancellation overtakes.
-	addIf(s.openEnded() && s.generated.Overtake > 0, cancellationsOvertake)
+	addIf(s.openEnded() && s.Generated.Overtake > 0, CancellationsOvertake)
 	addIf(s.WholeCampaign && s.deliversEverything(), "campaign-delivered")
-	addIf(s.p95Limit() != 0, allTicketsFast)
-	addIf(s.readsPostfixLog(), nothingStaysUnknown)
+	addIf(s.p95Limit() != 0, AllTicketsFast)
+	addIf(s.readsPostfixLog(), NothingStaysUnknown)
 	// A retry may come before the reader has seen the first copy, unless the default timers give the reader time.
 	// The variant at-least-once never had this check, and its saved schedules are judged as before.
-	readerHasTime := s.Variant == defaultPolicies().Name() && s.DefaultSettings
-	promisesOneCopy := s.Variant == atMostOnce().Name() || readerHasTime
-	addIf(s.readsPostfixLog() && promisesOneCopy && s.deliversEverything(), exactlyOnce)
-	if s.p95Limit() > ac6 { // these checks would overrule it
-		ofFiveSeconds := []string{"on-time", "untouched-on-time", untouchedStayFast, othersStayFast}
+	readerHasTime := s.Variant == DefaultPolicies().Name() && s.DefaultSettings
+	promisesOneCopy := s.Variant == AtMostOnce().Name() || readerHasTime
+	addIf(s.readsPostfixLog() && promisesOneCopy && s.deliversEverything(), ExactlyOnce)
+	if s.p95Limit() > TicketP95Limit { // these checks would overrule it
+		ofFiveSeconds := []string{"on-time", "untouched-on-time", UntouchedStayFast, OthersStayFast}
 		all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(ofFiveSeconds, name) })
 	}
 	return all
@@ -73,7 +73,7 @@ func (s Schedule) checks() []string {
 // p95Limit is [Schedule.P95Limit] or its default; 0 means none.
 func (s Schedule) p95Limit() time.Duration {
 	if s.P95Limit == 0 && s.WholeCampaign {
-		return ac6
+		return TicketP95Limit
 	}
 	return s.P95Limit.D()
 }
@@ -82,7 +82,7 @@ func (s Schedule) p95Limit() time.Duration {
 // Anything else can make an email DEAD or EXPIRED, which the other checks judge.
 func (s Schedule) deliversEverything() bool {
 	mayStopEmails := func(f Scheduled) bool {
-		return !f.AtTicket && f.Name != faultReplyLost && !slices.Contains(floodKills(), f.Name)
+		return !f.AtTicket && f.Name != FaultReplyLost && !slices.Contains(FloodKills(), f.Name)
 	}
 	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !s.HasOwnMessages() && !s.hasFewAttempts()
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"encoding/json"
@@ -25,7 +25,7 @@ func TestASavedScheduleGivesItsConfigurationToTheServicesAndTheChecks(t *testing
 		s.Settings = []string{"stated-rate", MarketingAtLeastOnce}
 		body, err := json.Marshal(s)
 		require.NoError(t, err)
-		s, err = parseSchedule("saved.json", body)
+		s, err = ParseSchedule("saved.json", body)
 		require.NoError(t, err)
 		require.Empty(t, s.Warnings())
 		scenario, err := s.Scenario("schedule")
@@ -52,9 +52,9 @@ func TestOnlyWithAllAttemptsMustEveryEmailArrive(t *testing.T) {
 	s.Variant = "at-most-once"
 	s.Reconcile = ByPostfixLog
 	s.Attempts = 4
-	require.Contains(t, s.checks(), exactlyOnce)
+	require.Contains(t, s.checks(), ExactlyOnce)
 	s.Attempts = 1
-	require.NotContains(t, s.checks(), exactlyOnce)
+	require.NotContains(t, s.checks(), ExactlyOnce)
 }
 
 func TestAWrongConfigurationIsRefused(t *testing.T) {
@@ -121,5 +121,5 @@ func TestDocsListTheSettingsOfASchedule(t *testing.T) {
 	for _, setting := range Settings(false) {
 		table += docgen.Row(docgen.Code(setting.Name), setting.text, strings.Join(variables[setting.Name], ", "))
 	}
-	docgen.Block(t, "../docs/harness/write-a-scenario.md", "settings", table)
+	docgen.Block(t, "../../docs/harness/write-a-scenario.md", "settings", table)
 }

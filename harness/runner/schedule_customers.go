@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"encoding/json"
@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// generatedCustomers is the short form of [Schedule.Customers] in a file.
-type generatedCustomers struct {
+// GeneratedCustomers is the short form of [Schedule.Customers] in a file.
+type GeneratedCustomers struct {
 	// Count is 0 for customers who keep coming until the campaign and the faults have ended.
 	Count     int     `json:"count,omitempty"`
 	PerSecond float64 `json:"per_second"`
@@ -28,7 +28,7 @@ const (
 )
 
 func (s Schedule) customersProblem() error {
-	g := s.generated
+	g := s.Generated
 	switch {
 	case g == nil:
 		return nil
@@ -51,7 +51,7 @@ func (s Schedule) customersProblem() error {
 }
 
 // openEnded reports that customers keep coming until the campaign and the faults have ended.
-func (s Schedule) openEnded() bool { return s.generated != nil && s.generated.Count == 0 }
+func (s Schedule) openEnded() bool { return s.Generated != nil && s.Generated.Count == 0 }
 
 // portion returns a share of n, and at least one unless the share is 0.
 func portion(share float64, n int) int {
@@ -60,21 +60,21 @@ func portion(share float64, n int) int {
 }
 
 // draw needs values that [Schedule.customersProblem] accepts.
-func (g generatedCustomers) draw(seed uint64) []Booking {
+func (g GeneratedCustomers) draw(seed uint64) []Booking {
 	n := g.Count
 	if n == 0 {
 		n = min(maxCustomers, int(math.Ceil(g.PerSecond*maxOpenLoad.Seconds())))
 	}
-	r := rng(seed, "schedule", "customers")
+	r := NewRand(seed, "schedule", "customers")
 	customers, _ := drawBookings(r, n, g.PerSecond, "guest") // it only refuses a negative count or a rate of zero
 	drawAddresses(r, customers)
 	overtaken := portion(g.Overtake, n)
 	cancelling := min(n, overtaken+portion(g.Cancel, n))
 	for place, i := range r.Perm(n)[:cancelling] {
-		after := early(r, cancelWithin)
+		after := DrawEarly(r, cancelWithin)
 		if place < overtaken {
 			customers[i].Overtaken = true
-			after = Duration(lateReply) // so that only the early cancellation can stop the email
+			after = Duration(LateReply) // so that only the early cancellation can stop the email
 		}
 		customers[i].Then = []Step{{After: after, Do: Cancel}}
 	}
@@ -85,11 +85,11 @@ func (g generatedCustomers) draw(seed uint64) []Booking {
 // that seed, and are listed in Customers from then on.
 func (s Schedule) WithSeed(seed uint64) Schedule {
 	s.Seed = seed
-	if s.generated != nil && !s.openEnded() {
-		s.Customers = s.generated.draw(seed)
-		s.generated = nil
+	if s.Generated != nil && !s.openEnded() {
+		s.Customers = s.Generated.draw(seed)
+		s.Generated = nil
 		if s.SharedAddresses {
-			s.ShareAddresses(rng(seed, "schedule", "shared addresses"))
+			s.ShareAddresses(NewRand(seed, "schedule", "shared addresses"))
 		}
 	}
 	return s
@@ -101,23 +101,23 @@ type scheduleFields Schedule
 // shortSchedule is the form of a file whose customers are an object instead of a list.
 type shortSchedule struct {
 	scheduleFields
-	Customers *generatedCustomers `json:"customers"`
+	Customers *GeneratedCustomers `json:"customers"`
 }
 
 // MarshalJSON writes a file for [LoadSchedule].
 func (s Schedule) MarshalJSON() ([]byte, error) {
-	if s.generated == nil {
+	if s.Generated == nil {
 		return json.Marshal(scheduleFields(s))
 	}
-	return json.Marshal(shortSchedule{scheduleFields(s), s.generated})
+	return json.Marshal(shortSchedule{scheduleFields(s), s.Generated})
 }
 
 func (s Schedule) describeCustomers() string {
 	switch {
 	case s.openEnded():
-		return fmt.Sprintf("%g customers a second", s.generated.PerSecond)
-	case s.generated != nil:
-		return fmt.Sprintf("%d customers", s.generated.Count)
+		return fmt.Sprintf("%g customers a second", s.Generated.PerSecond)
+	case s.Generated != nil:
+		return fmt.Sprintf("%d customers", s.Generated.Count)
 	}
 	return fmt.Sprintf("%d customers", len(s.Customers))
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"strings"
@@ -15,7 +15,7 @@ func scheduleWith(fields string) (Schedule, error) {
 	if !strings.Contains(fields, `"variant"`) {
 		fields += `, "variant": "at-most-once"`
 	}
-	return parseSchedule("test", []byte("{"+fields+"}"))
+	return ParseSchedule("test", []byte("{"+fields+"}"))
 }
 
 func TestCustomersAsACountARateAndShares(t *testing.T) {
@@ -42,7 +42,7 @@ func TestBehindMarketingGetsItsFlood(t *testing.T) {
 	scenario, err := Schedule{Variant: "at-most-once", BehindMarketing: true}.Scenario("test")
 	require.NoError(t, err)
 	require.Contains(t, scenario.Title, "50000 marketing emails")
-	require.Contains(t, scenario.FaultNames, faultFlood)
+	require.Contains(t, scenario.FaultNames, FaultFlood)
 	require.Contains(t, scenario.Checks, "backlog-present")
 }
 
@@ -96,17 +96,5 @@ func TestAScheduleThatCannotDoWhatItSaysIsRefused(t *testing.T) {
 		_, err := scheduleWith(fields)
 		require.ErrorContains(t, err, want)
 		require.Less(t, len(err.Error()), 250, err)
-	}
-}
-
-func TestAMistypedScenarioGetsTheNearestNames(t *testing.T) {
-	t.Parallel()
-	all := All(Draw{})
-	for given, want := range map[string]string{
-		"kill-mid-sent": `"kill-mid-send"?`, "reply-lost/at-most-once": `"lost-reply"`, "flood": `"whole-flood"`, "../mine.json": "--schedule", "zzz": "--list",
-	} {
-		_, err := Select(all, []string{given})
-		require.ErrorContains(t, err, want)
-		require.NotContains(t, err.Error(), "dlq-replay")
 	}
 }

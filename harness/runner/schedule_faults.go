@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"fmt"
@@ -27,13 +27,13 @@ func ScheduledFaults(monolith bool) (names []string) {
 // faultProblem says why the schedule cannot have this fault.
 func (s Schedule) faultProblem(f Scheduled) error {
 	name := f.Name
-	canAim := slices.Contains(ticketFaults(), name)
+	canAim := slices.Contains(TicketFaults(), name)
 	all := ScheduledFaults(s.Monolith)
 	switch k := scheduledKind(name); {
 	case k.Name == "":
 		return unknownFault(name, all)
 	case f.AtTicket && !canAim:
-		return fmt.Errorf("the fault %s takes no at_ticket; %s do", name, strings.Join(ticketFaults(), ", "))
+		return fmt.Errorf("the fault %s takes no at_ticket; %s do", name, strings.Join(TicketFaults(), ", "))
 	case f.AtTicket:
 		return nil
 	case canAim && !s.Allows(name):
@@ -54,11 +54,11 @@ func (s Schedule) faultProblem(f Scheduled) error {
 
 // scheduleCounterparts do in a schedule what a fault does that only the built-in scenarios or "mailproof test" have.
 var scheduleCounterparts = map[string]string{
-	"lose-250":                   faultReplyLost,
-	"replies-lost":               faultReplyLost,
+	"lose-250":                   FaultReplyLost,
+	"replies-lost":               FaultReplyLost,
 	"kill-at-random":             "mail-service-killed",
 	"killed-at-random":           "mail-service-killed",
-	"kill-while-held":            faultKilledAfterStoring,
+	"kill-while-held":            FaultKilledAfterStoring,
 	"rabbitmq-connections-reset": "rabbitmq-connections-cut",
 	"rewind":                     "offsets-reset",
 	"terminated-twice":           "mail-service-stopped-twice",
@@ -102,7 +102,7 @@ func scheduledKind(name string) faults.Kind {
 
 // Faults for which a schedule configures the system.
 const (
-	faultDomain  = "one-domain-stalls"
+	FaultDomain  = "one-domain-stalls"
 	faultExpires = "campaign-expires"
 )
 
@@ -110,8 +110,8 @@ func (s Schedule) has(fault string) bool {
 	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Name == fault })
 }
 
-func floodKills() []string {
-	return []string{"mail-service-killed", faultKilledAfterStoring, faultKilledBeforeStoring}
+func FloodKills() []string {
+	return []string{"mail-service-killed", FaultKilledAfterStoring, FaultKilledBeforeStoring}
 }
 
 // scheduled returns the faults of a schedule. Each has a sequence of its own, so they overlap.
@@ -121,12 +121,12 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 		campaign = newCampaignToEnd(env, s)
 		all = append(all, campaign)
 	} else if s.Marketing > 0 {
-		all = append(all, newFlooding(env, s.Marketing, 0))
+		all = append(all, NewFlooding(env, s.Marketing, 0))
 	}
 	var aiming sync.Mutex // so that no aimed kill ends a send that another fault holds
 	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
 		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D()}
-		if f.AtTicket && f.Name == faultReplyLost {
+		if f.AtTicket && f.Name == FaultReplyLost {
 			return env.atTicket(f.Name, p.ID)
 		}
 		if f.AtTicket {
@@ -135,6 +135,6 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 		if s.lastsAsTheCampaign(f) {
 			p.Until = campaign.ended
 		}
-		return env.outage(f.Name, p)
+		return env.Outage(f.Name, p)
 	})...)
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"bytes"
@@ -31,10 +31,10 @@ func LoadSchedule(name string) (Schedule, error) {
 	if err != nil {
 		return Schedule{}, fmt.Errorf("schedule: %w", err)
 	}
-	return parseSchedule(name, body)
+	return ParseSchedule(name, body)
 }
 
-func parseSchedule(name string, body []byte) (s Schedule, err error) {
+func ParseSchedule(name string, body []byte) (s Schedule, err error) {
 	if err = s.decode(body); err == nil {
 		err = s.problem()
 	}
@@ -94,7 +94,7 @@ func (s *Schedule) unmarshal(body []byte) (reflect.Type, error) {
 	var short shortSchedule
 	err := json.Unmarshal(body, &short)
 	*s = Schedule(short.scheduleFields)
-	s.generated = short.Customers
+	s.Generated = short.Customers
 	return reflect.TypeFor[shortSchedule](), err
 }
 
@@ -120,11 +120,11 @@ func wrongType(field string, e *json.UnmarshalTypeError) error {
 // ScheduleFile is the name of a schedule beside its evidence.
 const ScheduleFile = "schedule.json"
 
-func (s Scenario) saveSchedule(dir string) error {
-	if s.schedule == nil {
+func (s Scenario) SaveSchedule(dir string) error {
+	if s.Schedule == nil {
 		return nil
 	}
-	body, err := json.MarshalIndent(s.schedule, "", " ")
+	body, err := json.MarshalIndent(s.Schedule, "", " ")
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, ScheduleFile), append(body, '\n'), 0o644)
 	}

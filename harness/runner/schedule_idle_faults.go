@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -68,7 +68,7 @@ func lateFaultWarnings(e *verify.Evidence) (all []string) {
 	for _, f := range e.Faults {
 		if f.Start > ended {
 			all = append(all, fmt.Sprintf("the fault %s met no email in progress: the fault began at %.1f s, and the last email had ended at %.1f s",
-				f.Name, seconds(f.Start-began), seconds(ended-began)))
+				f.Name, Seconds(f.Start-began), Seconds(ended-began)))
 		}
 	}
 	return all
@@ -78,11 +78,11 @@ func lateFaultWarnings(e *verify.Evidence) (all []string) {
 // never ended.
 func lastEmailEnd(e *verify.Evidence) (end int64, ok bool) {
 	for _, m := range e.Mails {
-		asked := firstAcknowledged(m)
-		if asked != nil && bookedForReader(e.History, asked.Intended) {
+		asked := FirstAcknowledged(m)
+		if asked != nil && BookedForReader(e.History, asked.Intended) {
 			continue
 		}
-		if asked != nil && unfinished(m.State()) {
+		if asked != nil && IsUnfinished(m.State()) {
 			return 0, false
 		}
 		for _, a := range m.Attempts {
@@ -97,12 +97,12 @@ func lastEmailEnd(e *verify.Evidence) (end int64, ok bool) {
 	return end, end > 0
 }
 
-// unfinished reports the state of an email that has no row yet, or waits for a worker.
-func unfinished(state string) bool {
+// IsUnfinished reports the state of an email that has no row yet, or waits for a worker.
+func IsUnfinished(state string) bool {
 	return state == "" || state == "pending" || state == "sending" || state == "failed"
 }
 
-func firstAcknowledged(m *verify.Mail) *evidence.Op {
+func FirstAcknowledged(m *verify.Mail) *evidence.Op {
 	for _, o := range m.Ops {
 		if (o.Name == "confirm" || o.Name == "reopen" || o.Name == "campaign" || o.Name == evidence.OpNotify) && o.Outcome == evidence.OpOK {
 			return o

@@ -1,7 +1,8 @@
-package scenarios
+package runner
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,18 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 )
+
+// sentTicket returns the records of a ticket that is confirmed at a time, and whose attempt takes so long.
+func sentTicket(id string, at, took time.Duration) []evidence.Record {
+	key := "ticket:" + id
+	from, to := int64(at), int64(at+took)
+	return []evidence.Record{
+		{T: from, Kind: evidence.KindOp, Op: &evidence.Op{
+			Name: "confirm", Booking: id, Key: key, Intended: from, Call: from, Return: from, Outcome: evidence.OpOK,
+		}},
+		{T: to, Kind: evidence.KindAttempt, Attempt: &evidence.Attempt{Key: key, Transport: "smtp", From: from, DotAt: from, To: to, Stored: true}},
+	}
+}
 
 func TestAFaultAfterTheLastEmailGetsAWarning(t *testing.T) {
 	t.Parallel()
@@ -27,12 +40,11 @@ func TestAFaultAfterTheLastEmailGetsAWarning(t *testing.T) {
 		"one never ends":                   {2 * time.Second, time.Second, "failed", nil},
 		"one is booked for the log reader": {2 * time.Minute, time.Second, "sent", late},
 	} {
-		b := historyWith(nil)
-		b.phase(time.Second, "faults")
-		b.phase(time.Minute, phaseReconcile)
-		b.ticket("1", 3*time.Second, time.Second)
-		b.ticket("2", c.booked, c.took)
-		h := evidence.FromRecords(b.records)
+		h := evidence.FromRecords(slices.Concat([]evidence.Record{
+			{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{Policy: "at-most-once", Server: "plain"}},
+			{T: int64(time.Second), Kind: evidence.KindPhase, Phase: &evidence.Phase{Name: "faults"}},
+			{T: int64(time.Minute), Kind: evidence.KindPhase, Phase: &evidence.Phase{Name: PhaseReconcile}},
+		}, sentTicket("1", 3*time.Second, time.Second), sentTicket("2", c.booked, c.took)))
 		h.Faults = []evidence.Fault{{Name: "mail-service-killed", Start: int64(11 * time.Second)}}
 		h.Final = &evidence.Final{Rows: []evidence.MailState{{Key: "ticket:1", State: "sent"}, {Key: "ticket:2", State: c.state}}}
 		require.Equal(t, c.want, lateFaultWarnings(verify.NewEvidence(h, verify.DefaultColumns())), name)

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"fmt"
@@ -43,9 +43,9 @@ func (s Schedule) expectedCustomers() int {
 	switch {
 	case s.openEnded():
 		lasts := max(minOpenLoad.Seconds(), float64(s.Marketing)/usualCampaignRate)
-		return min(maxCustomers, int(s.generated.PerSecond*lasts))
-	case s.generated != nil:
-		return s.generated.Count
+		return min(maxCustomers, int(s.Generated.PerSecond*lasts))
+	case s.Generated != nil:
+		return s.Generated.Count
 	}
 	return len(s.Customers)
 }

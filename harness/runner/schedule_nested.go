@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -215,9 +215,9 @@ func (env *Env) cancelLatest(ctx context.Context, n int) int {
 	}
 	var cancelled atomic.Int64
 	var all sync.WaitGroup
-	customers := newClients(env.Target, evidence.Now, env.Record)
+	customers := NewClients(env.Target, evidence.Now, env.Record)
 	for _, b := range latest {
-		all.Go(func() { cancelled.Add(int64(btoi(customers.step(ctx, b, Cancel, 1) == nil))) })
+		all.Go(func() { cancelled.Add(int64(btoi(customers.Step(ctx, b, Cancel, 1) == nil))) })
 	}
 	all.Wait()
 	return int(cancelled.Load())

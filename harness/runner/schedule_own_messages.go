@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"errors"
@@ -22,7 +22,7 @@ func (s *Schedule) DrawOwnMessages(r *rand.Rand) {
 		b := &s.Customers[i]
 		lasts = max(lasts, b.At.D())
 		if r.IntN(6) == 0 {
-			b.Phone, b.NoEmail = phoneNumber(1, i), r.IntN(4) == 0
+			b.Phone, b.NoEmail = PhoneNumber(1, i), r.IntN(4) == 0
 		}
 	}
 	// Nothing is due long after the last customer, so the schedule takes no longer.
@@ -46,12 +46,12 @@ func (s *Schedule) DrawOwnMessages(r *rand.Rand) {
 func drawNotification(r *rand.Rand, i int, at, delay Duration) Notification {
 	n := Notification{Key: fmt.Sprintf("order-%d.%08x", i+1, r.Uint32()), At: at, Kafka: r.IntN(2) == 0, SMS: r.IntN(3) == 0, Urgent: i%3 == 0}
 	if n.To = fmt.Sprintf("user%04d@customers.test", i+1); n.SMS {
-		n.To = phoneNumber(2, i)
+		n.To = PhoneNumber(2, i)
 	} else if r.IntN(4) == 0 {
 		n.Attachment = 1 + r.IntN(40<<10)
 	}
-	soon := early(r, time.Second)
-	cancel := []Step{{After: early(r, 2*time.Second), Do: Cancel}, {After: soon, Do: Confirm}, {Do: Ask}}
+	soon := DrawEarly(r, time.Second)
+	cancel := []Step{{After: DrawEarly(r, 2*time.Second), Do: Cancel}, {After: soon, Do: Confirm}, {Do: Ask}}
 	switch i % 10 {
 	case 0:
 		n.Kafka, n.Then = false, []Step{{Do: Mistake}, {After: soon, Do: Ask}}
@@ -62,7 +62,7 @@ func drawNotification(r *rand.Rand, i int, at, delay Duration) Notification {
 	case 3:
 		n.SendAfter, n.Then = delay, cancel
 	case 4:
-		n.Expires = Duration(time.Second) + early(r, 3*time.Second)
+		n.Expires = Duration(time.Second) + DrawEarly(r, 3*time.Second)
 	case 5:
 		n.Then = append(cancel, Step{Do: SendAgain})
 	case 6:
@@ -131,7 +131,7 @@ func (s Schedule) withOwnMessages(scenario *Scenario) {
 		scenario.relayWait = verify.RelayWait
 		scenario.Expect += verify.RelayWait
 	}
-	if (s.has(faultBacklog) || s.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
+	if (s.has(FaultBacklog) || s.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
 		system.SweepGrace = time.Minute // the sweeper cannot know how long a backlog or the pause after a 503 lasts
 	}
 	// As for tickets, which of them a fault may keep from their recipients is for the other checks.
@@ -146,7 +146,7 @@ func (s Schedule) sendsSMS() bool {
 }
 
 func (s Schedule) needsOwnTemplates() bool {
-	return s.HasOwnMessages() || s.has(faultBacklog) || s.Needs(faults.NeedsDesk)
+	return s.HasOwnMessages() || s.has(FaultBacklog) || s.Needs(faults.NeedsDesk)
 }
 
 // hasExpiringNotification reports one that the system stores, and may find expired.

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"errors"
@@ -51,13 +51,13 @@ func (s Schedule) reconcileProblem() error {
 	return nil
 }
 
-// reconciled lets the system find out what became of its emails.
-func (s Schedule) reconciled(scenario *Scenario) {
+// AddReconciliation lets the system find out what became of its emails.
+func (s Schedule) AddReconciliation(scenario *Scenario) {
 	if s.readsPostfixLog() {
-		scenario.System.postfixLog = true
+		scenario.System.PostfixLog = true
 		// The reader proves an email absent only if the log has one that was sent before it.
 		scenario.Load.Baseline = 1
-		scenario.Load.PerSecond = ticketRate
+		scenario.Load.PerSecond = TicketRate
 	}
 	if !s.asksProvider() {
 		return
@@ -70,4 +70,4 @@ func (s Schedule) reconciled(scenario *Scenario) {
 	}
 }
 
-const faultReports = "reports-arrive"
+const FaultReports = "reports-arrive"

@@ -1,7 +1,6 @@
-package scenarios
+package runner
 
 import (
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -80,39 +79,5 @@ func TestWorkByHandKeepsItsSweeperUnderAPlantedDefect(t *testing.T) {
 		s, err := Schedule{Variant: "at-least-once", Faults: []Scheduled{{Name: fault}}}.Scenario("schedule")
 		require.NoError(t, err)
 		require.Equal(t, want, launcher.envOf(s.System)["NOTIFYD_SWEEPER"], fault)
-	}
-}
-
-func TestEachBadEventNeedsItsAlert(t *testing.T) {
-	t.Parallel()
-	for second, findings := range map[string]int{"event-parked": 0, "mail-expired": 1} {
-		h := &evidence.History{
-			Meta:   &evidence.Meta{},
-			Faults: []evidence.Fault{{Name: "malformed-events", Count: 2}},
-			Final:  &evidence.Final{Alerts: []evidence.Alert{{Kind: "event-parked"}, {Kind: second}}},
-		}
-		require.Len(t, runChecks(h, nil, eventsAreAlerted), findings, second)
-	}
-}
-
-func TestTheRateLimitHoldsForEachProcess(t *testing.T) {
-	t.Parallel()
-	const gap = int64(time.Second / slowMarketing)
-	for name, c := range map[string]struct {
-		at                  func(n int64) int64
-		processes, findings int
-	}{
-		"at the limit":            {func(n int64) int64 { return n * gap }, 1, 0},
-		"twice as fast":           {func(n int64) int64 { return n * gap / 2 }, 1, 1},
-		"twice as many processes": {func(n int64) int64 { return n * gap / 2 }, 2, 0},
-		"a burst after a pause":   {func(n int64) int64 { return min(n, 1) * int64(time.Hour) }, 1, 1},
-	} {
-		h := &evidence.History{Meta: &evidence.Meta{}, Final: &evidence.Final{}}
-		for n := range 100 {
-			h.Attempts = append(h.Attempts, evidence.Attempt{
-				Key: fmt.Sprint("campaign:", n), Client: fmt.Sprintf("notifyd-%d.marketing-1", n%c.processes), From: c.at(int64(n)), Stored: true,
-			})
-		}
-		require.Len(t, runChecks(h, nil, rateIsLimited), c.findings, name)
 	}
 }

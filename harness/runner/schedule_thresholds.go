@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"cmp"
@@ -28,7 +28,7 @@ const failpoints = "FAILPOINTS"
 const relayDeliveryTimeout = "relay.delivery-timeout"
 
 // timers only decide when the services give something up and try it again. The send deadline and the lease decide
-// whether an email may be sent twice, so no schedule chooses them: see [fast].
+// whether an email may be sent twice, so no schedule chooses them: see [FastSystem].
 func timers() []threshold[time.Duration] {
 	const s = time.Second
 	return []threshold[time.Duration]{

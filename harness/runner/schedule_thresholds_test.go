@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"encoding/json"
@@ -29,7 +29,7 @@ func TestASavedScheduleGivesTheServicesItsThresholds(t *testing.T) {
 	s.BatchSizes = map[string]int{"relay.batch": 7, "kafka.batch": 5}
 	body, err := json.Marshal(s)
 	require.NoError(t, err)
-	s, err = parseSchedule("saved.json", body)
+	s, err = ParseSchedule("saved.json", body)
 	require.NoError(t, err)
 	require.Empty(t, s.Warnings())
 	scenario, err := s.Scenario("schedule")
@@ -42,17 +42,6 @@ func TestASavedScheduleGivesTheServicesItsThresholds(t *testing.T) {
 	run := variantRun{scenario: scenario, runner: &Runner{}}
 	require.Equal(t, "true", run.meta().Params[evidence.ParamShortTimers])
 	require.Equal(t, "5", run.meta().Params[evidence.ParamKafkaBatch])
-}
-
-func TestOnlyAScheduleWithThresholdsLeavesTheReleaseBuild(t *testing.T) {
-	t.Parallel()
-	for _, s := range All(Draw{}) {
-		for _, v := range s.Variants {
-			system := s.of(v, 1).System
-			require.NotContains(t, system.Env, failpoints, s.Name)
-			require.False(t, system.shortTimers, s.Name)
-		}
-	}
 }
 
 func TestAThresholdOutsideItsRangeIsRefused(t *testing.T) {
@@ -98,7 +87,7 @@ func TestTheServicesReadEachThreshold(t *testing.T) {
 	t.Parallel()
 	value := regexp.MustCompile(`failpoint\.Value\("([^"]+)"`)
 	read, listed := map[string]bool{}, map[string]bool{}
-	system := os.DirFS("../system")
+	system := os.DirFS("../../system")
 	require.NoError(t, fs.WalkDir(system, ".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
@@ -127,7 +116,7 @@ func TestTheServicesReadEachThreshold(t *testing.T) {
 
 func TestDocsListTheThresholds(t *testing.T) {
 	t.Parallel()
-	const page = "../docs/harness/write-a-scenario.md"
+	const page = "../../docs/harness/write-a-scenario.md"
 	docgen.Block(t, page, "timers", thresholdTable("after this time", timers()))
 	docgen.Block(t, page, "batch-sizes", thresholdTable("what it counts", batchSizes()))
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -21,21 +21,21 @@ type users struct{ *Env }
 func (u users) Book(ctx context.Context, id string, n int, domain string) {
 	r, more := u.Rand(id), make([]Booking, n)
 	for i := range more {
-		more[i] = Booking{ID: drawUUID(r), Recipient: fmt.Sprintf("%s-%d@%s", id, i, domain), At: Duration(i) * Duration(10*time.Millisecond)}
+		more[i] = Booking{ID: DrawUUID(r), Recipient: fmt.Sprintf("%s-%d@%s", id, i, domain), At: Duration(i) * Duration(10*time.Millisecond)}
 	}
-	newClients(u.Target, evidence.Now, u.Record).drive(ctx, evidence.Now(), more, nil)
+	NewClients(u.Target, evidence.Now, u.Record).Drive(ctx, evidence.Now(), more, nil)
 }
 
 func (u users) MalformedEvents(id string) (int, func(context.Context, int) error) {
-	topic, records := u.Target.(inner), malformedRecords(u.Rand(id), bookingEvent())
+	topic, records := u.Target.(TopicTarget), MalformedRecords(u.Rand(id), BookingEvent())
 	return len(records), func(ctx context.Context, n int) error {
 		return topic.ProduceRecord(ctx, topic.Topic(), fmt.Sprint(n), records[n])
 	}
 }
 
 func (u users) MalformedMessages(id string) (int, func(context.Context, int) error) {
-	target, r := u.Target.(inner), u.Rand(id)
-	messages, events := malformedMessages(r), malformedRecords(r, mailEvent())
+	target, r := u.Target.(TopicTarget), u.Rand(id)
+	messages, events := MalformedMessages(r), MalformedRecords(r, MailEvent())
 	return len(messages) + len(events), func(ctx context.Context, n int) error {
 		if n < len(messages) {
 			return target.PublishMalformed(ctx, messages[n])
@@ -45,7 +45,7 @@ func (u users) MalformedMessages(id string) (int, func(context.Context, int) err
 }
 
 func (u users) OldEvent(ctx context.Context, n int) error {
-	_, err := u.oldEvent(ctx, n)
+	_, err := u.ConfirmLate(ctx, n)
 	return err
 }
 
@@ -54,7 +54,7 @@ func (u users) OldEvent(ctx context.Context, n int) error {
 func (u users) ReplayDead(ctx context.Context) (faults.Witness, error) {
 	var replayed atomic.Int64
 	replay := func(perSecond float64) {
-		report, _ := u.Target.(replayer).ReplayDead(ctx, replayAttempts, perSecond)
+		report, _ := u.Target.(Replayer).ReplayDead(ctx, ReplayAttempts, perSecond)
 		replayed.Add(int64(report.Replayed))
 	}
 	var slow sync.WaitGroup
@@ -72,34 +72,30 @@ func (u users) ReplayDead(ctx context.Context) (faults.Witness, error) {
 // ExpiringCampaign submits more marketing than can be sent before it expires, with some readers in
 // two spellings. Then it stops another campaign, which must cancel none of these emails.
 func (u users) ExpiringCampaign(ctx context.Context, id string) (faults.Witness, error) {
-	m := newMarketing(u.Env, id, "late", 10*slowMarketing)
-	for _, to := range m.recipients[:10] {
-		m.add(strings.Replace(to, "@subscribers.test", "@SUBSCRIBERS.test", 1))
+	m := NewMarketing(u.Env, id, "late", 10*SlowMarketing)
+	for _, to := range m.Recipients[:10] {
+		m.Add(strings.Replace(to, "@subscribers.test", "@SUBSCRIBERS.test", 1))
 	}
-	if _, err := m.handOver(ctx, time.Now().Add(2*time.Second)); err != nil {
+	if _, err := m.HandOver(ctx, time.Now().Add(2*time.Second)); err != nil {
 		return faults.Witness{}, err
 	}
 	w := faults.Witness{Text: fmt.Sprintf("%d marketing emails were accepted", len(m.keys)), Count: len(m.keys)}
-	return w, newMarketing(u.Env, "withdrawn-"+id, "", 0).stop(ctx)
+	return w, NewMarketing(u.Env, "withdrawn-"+id, "", 0).stop(ctx)
 }
 
 const (
-	// Without a full flood, each mail service may send slowMarketing emails a second. So a small
+	// Without a full flood, each mail service may send SlowMarketing emails a second. So a small
 	// campaign lasts as long as the faults.
-	slowMarketing = 10
-	// slowWorkers send them. The rate limit saves up one email for each.
-	slowWorkers = 8
+	SlowMarketing = 10
+	// SlowWorkers send them. The rate limit saves up one email for each.
+	SlowWorkers = 8
 )
 
-const (
-	// stepBound limits each wait of a step. After it, the step has no witness and the run is invalid.
-	stepBound = time.Minute
-	// replayAttempts is the number of further attempts of a replayed email.
-	replayAttempts = 2
-)
+// ReplayAttempts is the number of further attempts of a replayed email.
+const ReplayAttempts = 2
 
-// replayer is a target whose dead emails can be replayed; the pipeline is one.
-type replayer interface {
+// Replayer is a target whose dead emails can be replayed; the pipeline is one.
+type Replayer interface {
 	DeadCount(ctx context.Context) (int, error)
 	ReplayDead(ctx context.Context, attempts int, rate float64) (targets.ReplayReport, error)
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"fmt"
@@ -17,8 +17,8 @@ func (s Schedule) Warnings() []string {
 	s = s.withCampaign()
 	if s.BehindMarketing && s.Monolith {
 		warn("behind_marketing is ignored, because monolithd takes no marketing")
-	} else if s.BehindMarketing && s.Marketing < floodMails {
-		warn("behind_marketing is ignored: its checks need %d marketing emails, and marketing is %d", floodMails, s.Marketing)
+	} else if s.BehindMarketing && s.Marketing < FloodMails {
+		warn("behind_marketing is ignored: its checks need %d marketing emails, and marketing is %d", FloodMails, s.Marketing)
 	}
 	if s.Login && s.HTTP() {
 		warn("login is ignored, because the variant %s has no SMTP server", s.Variant)

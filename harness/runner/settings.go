@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"maps"
@@ -29,8 +29,8 @@ func (env *Env) addSettings(final *evidence.Final) {
 	final.MaxHeld = settings.MaxHeld(variables, env.System.Monolith)
 }
 
-// notifydDefaults is notifyd as it ships. The fields only tell the checks what its defaults are.
-func notifydDefaults() System {
+// NotifydDefaults is notifyd as it ships. The fields only tell the checks what its defaults are.
+func NotifydDefaults() System {
 	s := System{
 		SendDeadline: 30 * time.Second, ReplyDeadline: 10 * time.Minute, Lease: 45 * time.Second, SweepGrace: 5 * time.Minute,
 		MaxAttempts: 4, RetryDelays: []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute}, ServiceTime: providerTime,
@@ -41,9 +41,9 @@ func notifydDefaults() System {
 	return s
 }
 
-// monolithdDefaults is the same for monolithd.
-func monolithdDefaults() System {
-	s := notifydDefaults()
+// MonolithdDefaults is the same for monolithd.
+func MonolithdDefaults() System {
+	s := NotifydDefaults()
 	s.Monolith, s.Lease, s.MaxAttempts, s.RetryDelays = true, time.Minute, 5, append(s.RetryDelays, 15*time.Minute)
 	s.Env = unset("MONOLITHD_", retryVariables...)
 	return s

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"net/http"
@@ -11,10 +11,10 @@ import (
 
 // smsPolicy is at-least-once under the policy idempotent too, because Twilio takes no key.
 func (v Variant) smsPolicy() string {
-	if v.Policy == atMostOnce().Policy {
+	if v.Policy == AtMostOnce().Policy {
 		return v.Policy
 	}
-	return atLeastOnce().Policy
+	return AtLeastOnce().Policy
 }
 
 // startSMS starts the variant's fake of Twilio, if its system sends SMS.
@@ -38,7 +38,7 @@ func (c *variantInfra) startSMS(cfg *targets.PipelineConfig) error {
 func (c *variantInfra) toMailService() http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite:      func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", c.pipeline.PublicAddr() },
-		Transport:    &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: callTimeout},
+		Transport:    &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: CallTimeout},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 	}
 }

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"sync/atomic"
@@ -37,30 +37,8 @@ func TestAStallWhileTheSystemIsStoppedExcusesItsLateExit(t *testing.T) {
 			Meta: &evidence.Meta{Params: map[string]string{evidence.ParamMeasuresStalls: "true"}}, End: 60 * second,
 			Machine: []evidence.Machine{{At: 60 * second, Seconds: 60, Cores: 2}},
 		}
-		found := runnerFindings{StallAtStop: stall, Timeouts: []timeout{{From: 61 * second, To: 81 * second}}}
+		found := Findings{StallAtStop: stall, Timeouts: []timeout{{From: 61 * second, To: 81 * second}}}
 		found.addStallAtStop(h)
 		require.Equal(t, want, judgeTimeouts(verify.NewEvidence(h, verify.DefaultColumns()), found.Timeouts)[0].Verdict)
-	}
-}
-
-func TestAFurtherClaimOfAPermanentErrorFailsOnlyOnAQuietMachine(t *testing.T) {
-	for stall, want := range map[float64]verify.Verdict{0: verify.Fail, 4.1: verify.Invalid} {
-		var lives []life
-		for _, f := range responses() {
-			l := rightLife(f)
-			l.moves = append([]string{"SENDING", "FAILED"}, l.moves...)
-			lives = append(lives, l)
-		}
-		h := evidenceOf(1, lives...)
-		h.Meta.Params = map[string]string{evidence.ParamMeasuresStalls: "true"}
-		h.End = max(h.End, int64(time.Minute))
-		h.Machine = []evidence.Machine{{At: h.End, Seconds: 6.1, Cores: 2, Stall: stall}}
-		for _, check := range []string{deadAtOnce, stillTried} {
-			found := runChecks(h, &runnerFindings{}, check)
-			require.NotEmpty(t, found, check)
-			for _, f := range found {
-				require.Equal(t, want, f.Verdict, f.Text)
-			}
-		}
 	}
 }

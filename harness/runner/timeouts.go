@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// noHang names the finding of a [timeout].
-	noHang = "no-hang"
+	// NoHang names the finding of a [timeout].
+	NoHang = "no-hang"
 	// minCustomers must book in the first half of a wait for the next send. With fewer, it may be chance that none of
 	// their emails reached the chosen process.
 	minCustomers = 10
@@ -51,7 +51,7 @@ func (x *variantRun) noteTimeout(err error, fault *evidence.Fault) {
 }
 
 // addStallAtStop adds that stall to the readings, if a step timed out after the history had ended.
-func (o *runnerFindings) addStallAtStop(h *evidence.History) {
+func (o *Findings) addStallAtStop(h *evidence.History) {
 	timedOutLater := slices.ContainsFunc(o.Timeouts, func(t timeout) bool { return t.To > h.End })
 	if timedOutLater && len(h.Machine) > 0 && o.StallAtStop >= verify.LeastStall.Seconds() {
 		h.Machine = append(h.Machine, evidence.Machine{At: h.End, Seconds: o.StallAtStop, Cores: h.Machine[0].Cores, Stall: o.StallAtStop})
@@ -74,11 +74,11 @@ func judgeTimeouts(e *verify.Evidence, all []timeout) []verify.Finding {
 // judge treats the timeout as a missed time limit, unless the scenario itself can be its cause.
 func (t timeout) judge(e *verify.Evidence, all []timeout) verify.Finding {
 	if cause := t.causeInScenario(e, all); cause != "" {
-		return verify.Finding{Invariant: noHang, Verdict: verify.Invalid, Text: t.Text + "; " + cause}
+		return verify.Finding{Invariant: NoHang, Verdict: verify.Invalid, Text: t.Text + "; " + cause}
 	}
 	// The history ends before the system is stopped. Its last readings of the machine stand for that time.
 	unmeasured := max(0, t.To-e.End)
-	return verify.Missed(e.History, verify.Finding{Invariant: noHang, Text: t.Text}, t.From-unmeasured, t.To-unmeasured)
+	return verify.Missed(e.History, verify.Finding{Invariant: NoHang, Text: t.Text}, t.From-unmeasured, t.To-unmeasured)
 }
 
 // causeInScenario says why a correct system may have kept the step waiting; "" means that nothing explains it.

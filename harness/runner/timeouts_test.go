@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -118,11 +118,11 @@ func requireHang(t *testing.T, launcher *fakeLauncher, s Scenario, want verify.V
 	t.Helper()
 	sum, dir := inBubble(t, launcher, s, nil)
 	require.NoError(t, reports.Write(dir, sum))
-	saved, err := EvaluateAgain(dir)
+	saved, err := evaluateAgain(dir)
 	require.NoError(t, err)
 	for _, result := range []summary.Scenario{only(t, sum), only(t, saved)} {
 		require.Equal(t, want, result.Verdict, "%v", result.Findings)
-		require.Equal(t, noHang, result.Findings[0].Invariant)
+		require.Equal(t, NoHang, result.Findings[0].Invariant)
 		require.Contains(t, result.Findings[0].Text, text)
 		require.Empty(t, findings(result, verify.HarnessError))
 	}
@@ -145,7 +145,7 @@ func TestACustomerWhoGetsNoResponseHasWaitedForTheSystem(t *testing.T) {
 		clock := func() int64 { return time.Now().UnixNano() }
 		target := silentBookings{&fakeTarget{}}
 		x := &variantRun{scenario: small(), clock: clock, env: &Env{Target: target}, plan: Plan{DuringFaults: []Booking{{ID: "b1"}}}}
-		x.clients = newClients(target, clock, func(evidence.Record) {})
+		x.clients = NewClients(target, clock, func(evidence.Record) {})
 		require.NoError(t, x.injectFaults(t.Context()))
 		require.Len(t, x.findings.Timeouts, 1)
 		require.Contains(t, x.findings.Timeouts[0].Text, "confirm of ticket:b1 was not acknowledged")

@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"strings"
@@ -40,7 +40,7 @@ func (m *usageMeter) end() {
 	}
 }
 
-func cpuPercent(usage map[string]evidence.Usage, prefix string) float64 {
+func CPUPercent(usage map[string]evidence.Usage, prefix string) float64 {
 	var cpu, wall float64
 	for name, u := range usage {
 		if strings.HasPrefix(name, prefix) {
@@ -55,6 +55,6 @@ func cpuPercent(usage map[string]evidence.Usage, prefix string) float64 {
 }
 
 const (
-	mailService = "notifyd"
-	idleCPU     = mailService + " CPU, idle"
+	MailService = "notifyd"
+	IdleCPU     = MailService + " CPU, idle"
 )

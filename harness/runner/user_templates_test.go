@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"encoding/json"
@@ -21,10 +21,10 @@ func TestOnlyTheUsersFolderSaysWhichTemplatesAreTheirs(t *testing.T) {
 	require.NoError(t, launcher.takeTemplates())
 	require.Equal(t, []string{"refund"}, userTemplates(System{}, launcher).Names)
 	require.Empty(t, userTemplates(System{Monolith: true}, launcher).Names)
-	require.NotContains(t, launcher.envOf(fast()), "NOTIFYD_TEMPLATES", "it would hide the harness's templates")
+	require.NotContains(t, launcher.envOf(FastSystem()), "NOTIFYD_TEMPLATES", "it would hide the harness's templates")
 
 	notification := func(fields string) (Schedule, error) {
-		return parseSchedule("s.json", []byte(`{"variant":"at-most-once","notifications":[{"key":"k","to":"a@customers.test",`+fields+`}]}`))
+		return ParseSchedule("s.json", []byte(`{"variant":"at-most-once","notifications":[{"key":"k","to":"a@customers.test",`+fields+`}]}`))
 	}
 	s, err := notification(`"template":"refund","locale":"de","data":{"total":19.90,"shop":{"late":true}}`)
 	require.NoError(t, err)

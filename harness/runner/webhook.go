@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -22,7 +22,7 @@ func newHook(api string) (hook, error) {
 		ID     string `json:"id"`
 		Secret string `json:"signing_secret"`
 	}
-	err := callAPI(http.MethodPost, api+"/webhooks", map[string]any{
+	err := CallAPI(http.MethodPost, api+"/webhooks", map[string]any{
 		"endpoint": "http://127.0.0.1:9/not-yet",
 		"events":   []string{"email.sent", "email.delivered", "email.delivery_delayed", "email.bounced", "email.complained", "email.suppressed", "email.failed"},
 	}, &made)
@@ -30,7 +30,7 @@ func newHook(api string) (hook, error) {
 }
 
 func (h hook) aim(endpoint string) error {
-	return callAPI(http.MethodPatch, h.api+"/webhooks/"+h.id, map[string]any{"endpoint": endpoint}, &struct{}{})
+	return CallAPI(http.MethodPatch, h.api+"/webhooks/"+h.id, map[string]any{"endpoint": endpoint}, &struct{}{})
 }
 
 // passWebhooks lets the webhooks reach whichever mail service runs.
@@ -59,7 +59,7 @@ func (c *variantInfra) serveLog(cfg *targets.PipelineConfig, control string) err
 	return err
 }
 
-func callAPI(method, url string, body, into any) error {
+func CallAPI(method, url string, body, into any) error {
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	header := http.Header{"Authorization": {"Bearer re_harness"}, "User-Agent": {"mailproof"}}
 	return targets.CallJSON(context.Background(), client, method, url, header, body, into)

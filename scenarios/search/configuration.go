@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
 // stratum is a set of groups whose faults end an attempt in a similar way. Each value of the configuration is dealt
@@ -78,22 +78,22 @@ func sameMarketing(a, b group) bool { return a.marketing == b.marketing }
 
 // drawConfiguration draws what chooses a code path: the attempts, shared addresses, slow links and settings.
 // A full flood keeps the usual configuration.
-func (p *Plan) drawConfiguration(s *scenarios.Schedule) {
+func (p *Plan) drawConfiguration(s *runner.Schedule) {
 	if s.Marketing == fullFlood {
 		return
 	}
 	d := dealer{seed: p.Seed - uint64(p.drawn), r: rand.New(rand.NewPCG(p.Seed, 1)), index: p.index()} //nolint:gosec // a count
-	s.Attempts = max(leastAttempts(*s), 1+d.deal("attempts", scenarios.MostAttempts, sameStratum))
+	s.Attempts = max(leastAttempts(*s), 1+d.deal("attempts", runner.MostAttempts, sameStratum))
 	// Three groups of four share, because most of their customers still have an address of their own.
 	if d.deal("addresses", 4, sameStratum) > 0 && !s.Needs(faults.NeedsOwnAddress) {
 		s.ShareAddresses(d.r)
 	}
 	for i, f := range s.Faults {
-		if scenarios.FaultNeeds(f.Name, faults.NeedsDelay) && d.isOnlySlow(f.Name) {
+		if runner.FaultNeeds(f.Name, faults.NeedsDelay) && d.isOnlySlow(f.Name) {
 			s.Faults[i].Delay = between(d.r, shortestDelay, longestDelay)
 		}
 	}
-	for _, setting := range scenarios.Settings(s.Monolith) {
+	for _, setting := range runner.Settings(s.Monolith) {
 		if s.AllowsSetting(setting.Name) && d.hasSetting(setting.Name) {
 			s.Settings = append(s.Settings, setting.Name)
 		}
@@ -101,11 +101,11 @@ func (p *Plan) drawConfiguration(s *scenarios.Schedule) {
 }
 
 // leastAttempts is how many attempts the faults need to meet an email.
-func leastAttempts(s scenarios.Schedule) int {
+func leastAttempts(s runner.Schedule) int {
 	least := 1
 	for _, f := range s.Faults {
 		if strings.Contains(f.Queue, ".retry.") {
-			return scenarios.MostAttempts
+			return runner.MostAttempts
 		}
 		if f.When == "FAILED" {
 			least = 2
@@ -117,7 +117,7 @@ func leastAttempts(s scenarios.Schedule) int {
 // hasSetting is true for one schedule in four, so that most still test the default. [opening] allows no duplicate,
 // of marketing either.
 func (d dealer) hasSetting(name string) bool {
-	if name != scenarios.MarketingAtLeastOnce {
+	if name != runner.MarketingAtLeastOnce {
 		return d.deal(name, 4, sameStratum) == 0
 	}
 	isOpening := d.isGroup() && groups[d.index] == opening
@@ -146,27 +146,27 @@ func (d dealer) isOnlySlow(fault string) bool {
 }
 
 // plainerConfigurations returns the schedule with one part of its configuration as usual, for each part that is not.
-func plainerConfigurations(s scenarios.Schedule) (all []scenarios.Schedule) {
-	with := func(change func(c *scenarios.Schedule)) {
+func plainerConfigurations(s runner.Schedule) (all []runner.Schedule) {
+	with := func(change func(c *runner.Schedule)) {
 		c := s
 		change(&c)
 		all = append(all, c)
 	}
 	if len(s.Settings) > 1 {
-		with(func(c *scenarios.Schedule) { c.Settings = nil })
+		with(func(c *runner.Schedule) { c.Settings = nil })
 	}
 	if s.Attempts != 0 {
-		with(func(c *scenarios.Schedule) { c.Attempts = 0 })
+		with(func(c *runner.Schedule) { c.Attempts = 0 })
 	}
 	if s.SharedAddresses {
 		all = append(all, s.WithOwnAddresses())
 	}
 	for i := range s.Settings {
-		with(func(c *scenarios.Schedule) { c.Settings = slices.Delete(slices.Clone(s.Settings), i, i+1) })
+		with(func(c *runner.Schedule) { c.Settings = slices.Delete(slices.Clone(s.Settings), i, i+1) })
 	}
 	for i, f := range s.Faults {
 		if f.Delay != 0 {
-			with(func(c *scenarios.Schedule) {
+			with(func(c *runner.Schedule) {
 				c.Faults = slices.Clone(s.Faults)
 				c.Faults[i].Delay = 0
 			})

@@ -10,16 +10,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/scenarios"
 )
 
 // groupsOf returns the schedules of a seed in the order of groups.
-func groupsOf(t *testing.T, seed uint64) []scenarios.Schedule {
+func groupsOf(t *testing.T, seed uint64) []runner.Schedule {
 	t.Helper()
 	plan := Plan{Seed: seed, Planned: Coverage{}}
-	all := make([]scenarios.Schedule, len(groups))
+	all := make([]runner.Schedule, len(groups))
 	for _, i := range groupOrder(seed) {
 		all[i] = plan.Next()
 		_, err := all[i].Scenario("schedule")
@@ -34,14 +34,14 @@ func TestEverySeedGivesEachStratumEveryValue(t *testing.T) {
 		seen := map[stratum][]string{}
 		for i, s := range groupsOf(t, seed) {
 			values := []string{fmt.Sprint("attempts ", s.Attempts)}
-			for _, setting := range scenarios.Settings(false) {
+			for _, setting := range runner.Settings(false) {
 				values = append(values, fmt.Sprint(setting.Name, " ", slices.Contains(s.Settings, setting.Name)))
 			}
 			seen[groups[i].stratum()] = append(seen[groups[i].stratum()], values...)
 		}
 		want := []string{"attempts 1", "attempts 2", "attempts 3", "attempts 4"}
-		for _, setting := range scenarios.Settings(false) {
-			if setting.Name != scenarios.MarketingAtLeastOnce {
+		for _, setting := range runner.Settings(false) {
+			if setting.Name != runner.MarketingAtLeastOnce {
 				want = append(want, setting.Name+" true", setting.Name+" false")
 			}
 		}
@@ -63,7 +63,7 @@ func TestEverySeedHasBothSidesOfEachChoice(t *testing.T) {
 			}
 			seen = append(seen, fmt.Sprint("shared ", len(addresses) < len(s.Customers)))
 			if s.Marketing > 0 {
-				seen = append(seen, fmt.Sprint("marketing again ", slices.Contains(s.Settings, scenarios.MarketingAtLeastOnce)))
+				seen = append(seen, fmt.Sprint("marketing again ", slices.Contains(s.Settings, runner.MarketingAtLeastOnce)))
 			}
 			for _, f := range s.Faults {
 				seen = append(seen, fmt.Sprint(f.Name, " slow ", f.Delay > 0))
@@ -91,23 +91,23 @@ func TestEachGroupGetsEveryNumberOfAttemptsThatItsFaultsAllow(t *testing.T) {
 			require.Subset(t, seen[i], []int{1, 2, 3, 4}, "group %d", i+1)
 		}
 	}
-	require.Equal(t, 4, leastAttempts(scenarios.Schedule{Faults: []scenarios.Scheduled{{Name: queueStopped, Queue: "q.notify.retry.4s"}}}))
+	require.Equal(t, 4, leastAttempts(runner.Schedule{Faults: []runner.Scheduled{{Name: queueStopped, Queue: "q.notify.retry.4s"}}}))
 }
 
 func TestShrinkingKeepsOnlyTheConfigurationThatMatters(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	search := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
+	search := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
 		_, err := s.Scenario("schedule")
 		if slices.Contains(s.Settings, "stated-rate") && len(s.Faults) > 0 {
 			return lost, err
 		}
 		return summary.Scenario{Verdict: verify.Pass}, err
 	}}
-	first := scenarios.Schedule{
+	first := runner.Schedule{
 		Variant: "at-least-once", Attempts: 1, SharedAddresses: true, Settings: []string{"debug-log", "stated-rate"},
-		Customers: []scenarios.Booking{{ID: "a", Recipient: "anna@customers.test"}, {ID: "b", Recipient: "anna@customers.test"}},
-		Faults:    []scenarios.Scheduled{{Name: "kafka-unreachable", Delay: scenarios.Duration(time.Second)}},
+		Customers: []runner.Booking{{ID: "a", Recipient: "anna@customers.test"}, {ID: "b", Recipient: "anna@customers.test"}},
+		Faults:    []runner.Scheduled{{Name: "kafka-unreachable", Delay: runner.Duration(time.Second)}},
 	}
 	last, err := search.Shrink(t.Context(), &Found{Result: lost, Schedule: first}, time.Hour, func(string) {})
 	require.NoError(t, err)

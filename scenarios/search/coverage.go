@@ -13,7 +13,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
 // Coverage counts the emails that were in a state when a fault began: fault → state → emails.
@@ -29,7 +29,7 @@ const reaction = int64(100 * time.Millisecond)
 // add counts what a run has visited. It reads the states from the write-ahead log.
 func (c Coverage) add(h *evidence.History) {
 	for _, f := range h.Faults {
-		if !tookEffect(&f) || !slices.Contains(scenarios.ScheduledFaults(false), f.Name) {
+		if !tookEffect(&f) || !slices.Contains(runner.ScheduledFaults(false), f.Name) {
 			continue
 		}
 		type entered struct {
@@ -50,7 +50,7 @@ func (c Coverage) add(h *evidence.History) {
 		rows := map[string]entered{}
 		for i := range h.Changes {
 			ch := &h.Changes[i]
-			if state := scenarios.StateOf(ch); state != "" && ch.At <= began {
+			if state := runner.StateOf(ch); state != "" && ch.At <= began {
 				if row := ch.Database + ch.Row; began-ch.At < reaction {
 					c.visit(f.Name, state)
 					delete(rows, row)
@@ -78,7 +78,7 @@ func losesAnswer(fault string) bool {
 	return k.Effect == evidence.AnswerLost && !k.Breaks(evidence.MailServer)
 }
 
-func needsAttempt(fault string) bool { return scenarios.FaultNeeds(fault, faults.NeedsAttempt) }
+func needsAttempt(fault string) bool { return runner.FaultNeeds(fault, faults.NeedsAttempt) }
 
 // certain reports a fault that always has a witness.
 func certain(fault string) bool {
@@ -102,24 +102,24 @@ type field struct{ fault, state string }
 // meets reports whether a fault can do anything to an email in a state: some are never sent again.
 // Only an SMTP server rejects emails here, which is the way to FAILED.
 func meets(fault, state string) bool {
-	if scenarios.FaultNeeds(fault, faults.NeedsDead) {
+	if runner.FaultNeeds(fault, faults.NeedsDead) {
 		return state == "DEAD"
 	}
-	if scenarios.FaultNeeds(fault, faults.NeedsUnknown) {
+	if runner.FaultNeeds(fault, faults.NeedsUnknown) {
 		return state == "UNKNOWN"
 	}
-	if scenarios.FaultNeeds(fault, faults.NeedsDesk|faults.NeedsList) { // it has emails of its own
+	if runner.FaultNeeds(fault, faults.NeedsDesk|faults.NeedsList) { // it has emails of its own
 		return state == "PENDING"
 	}
-	if state == "FAILED" && scenarios.FaultNeeds(fault, faults.NeedsHTTP) {
+	if state == "FAILED" && runner.FaultNeeds(fault, faults.NeedsHTTP) {
 		return false
 	}
 	return !needsAttempt(fault) || !slices.Contains([]string{"SENT", "CANCELLED", "UNKNOWN", "DEAD"}, state)
 }
 
 func fields(monolith bool) (all []field) {
-	for _, fault := range scenarios.ScheduledFaults(monolith) {
-		for _, state := range scenarios.States(monolith) {
+	for _, fault := range runner.ScheduledFaults(monolith) {
+		for _, state := range runner.States(monolith) {
 			if meets(fault, state) {
 				all = append(all, field{fault, state})
 			}
@@ -168,12 +168,12 @@ func (c Coverage) clone() Coverage {
 func (c Coverage) Table(monolith bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-24s", "emails when it began")
-	for _, state := range scenarios.States(monolith) {
+	for _, state := range runner.States(monolith) {
 		fmt.Fprintf(&b, " %9s", strings.ToLower(state))
 	}
-	for _, fault := range scenarios.ScheduledFaults(monolith) {
+	for _, fault := range runner.ScheduledFaults(monolith) {
 		fmt.Fprintf(&b, "\n%-24s", fault)
-		for _, state := range scenarios.States(monolith) {
+		for _, state := range runner.States(monolith) {
 			n := "·"
 			if v := c[fault][state]; !meets(fault, state) {
 				n = ""

@@ -15,7 +15,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
 const (
@@ -58,12 +58,12 @@ func (p *Plan) index() int {
 // fifth has faults inside others. Of the rest, two of three have one fault, at a moment that nobody has visited, as long as there are
 // any. All others have up to three faults, and often marketing. One in ten of these has a full flood.
 // The first schedules, and three of four later ones, have small timers and batch sizes, unless they have a full flood.
-func (p *Plan) Next() scenarios.Schedule {
+func (p *Plan) Next() runner.Schedule {
 	if p.drawn == 0 {
 		p.order = groupOrder(p.Seed)
 	}
 	var met []field
-	s := rapid.Custom(func(t *rapid.T) (s scenarios.Schedule) {
+	s := rapid.Custom(func(t *rapid.T) (s runner.Schedule) {
 		// rapid prefers small numbers and first elements, but times, fields and floods must be uniform.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), p.Seed))
 		switch met = nil; {
@@ -88,7 +88,7 @@ func (p *Plan) Next() scenarios.Schedule {
 		s.Backup = has(s, faults.GroupFailover) && !s.Needs(faults.NeedsDesk)
 		s.WakeUps = p.Monolith && p.RabbitMQ && p.index()%3 == 1
 		if s.Needs(faults.NeedsOAuth) || (mayLogIn && p.index()%4 == 2) {
-			s.OAuth = scenarios.TokenWays()[r.IntN(len(scenarios.TokenWays()))]
+			s.OAuth = runner.TokenWays()[r.IntN(len(runner.TokenWays()))]
 		}
 		s.NoSweeper = s.NoSweeper && !s.Needs(faults.NeedsDesk|faults.NeedsSweeper)
 		s.OneSender = s.OneSender || s.Needs(faults.NeedsOneSender)
@@ -97,7 +97,7 @@ func (p *Plan) Next() scenarios.Schedule {
 			rate = customers / floodLasts.Seconds()
 		}
 		var err error
-		if s.Customers, err = scenarios.DrawCustomers(r, customers, rate, p.Monolith); err != nil {
+		if s.Customers, err = runner.DrawCustomers(r, customers, rate, p.Monolith); err != nil {
 			t.Fatal(err)
 		}
 		bookUntil(s.Customers, turnsLast(s))
@@ -123,13 +123,13 @@ func (p *Plan) Next() scenarios.Schedule {
 }
 
 // bookUntil stretches the random arrivals of the customers if they would end before end.
-func bookUntil(customers []scenarios.Booking, end time.Duration) {
+func bookUntil(customers []runner.Booking, end time.Duration) {
 	stretch := float64(end) / float64(customers[len(customers)-1].At)
 	if stretch <= 1 {
 		return
 	}
 	for i := range customers {
-		customers[i].At = scenarios.Duration(float64(customers[i].At) * stretch)
+		customers[i].At = runner.Duration(float64(customers[i].At) * stretch)
 	}
 }
 
@@ -146,8 +146,8 @@ func kind(name string) faults.Kind {
 }
 
 // draw also returns the fields that the schedule is to visit.
-func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s scenarios.Schedule, met []field) {
-	s = scenarios.Schedule{Monolith: p.Monolith, OneSender: rapid.Bool().Draw(t, "one sender")}
+func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s runner.Schedule, met []field) {
+	s = runner.Schedule{Monolith: p.Monolith, OneSender: rapid.Bool().Draw(t, "one sender")}
 	variants := []string{"at-least-once", "at-most-once", "idempotent", "idempotent-http", "at-most-once-http"}
 	if !p.Monolith {
 		s.NoSweeper = rapid.Bool().Draw(t, "no sweeper")
@@ -204,9 +204,9 @@ func clash(a, b faults.Kind) bool {
 // variants returns those of all in which the field can be visited.
 func (f field) variants(all []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(variant string) bool {
-		s := scenarios.Schedule{Variant: variant}
+		s := runner.Schedule{Variant: variant}
 		return !s.Allows(f.fault) || !s.Allows(leads[f.state]) ||
-			(f.state == "UNKNOWN" || scenarios.FaultNeeds(f.fault, faults.NeedsList)) && !strings.HasPrefix(variant, "at-most-once")
+			(f.state == "UNKNOWN" || runner.FaultNeeds(f.fault, faults.NeedsList)) && !strings.HasPrefix(variant, "at-most-once")
 	})
 }
 
@@ -214,24 +214,24 @@ func (f field) variants(all []string) []string {
 var leads = map[string]string{"SENDING": "reply-late", "FAILED": "rejected-451", "UNKNOWN": "reply-lost", "DEAD": "rejected-550"}
 
 // drawFaults returns the fault of a field, and before it the one that brings emails into the state.
-func drawFaults(r *rand.Rand, f field, within time.Duration) (all []scenarios.Scheduled) {
-	drawn := scenarios.Scheduled{Name: f.fault, When: f.state, After: between(r, 500*time.Millisecond, within), Lasts: between(r, 500*time.Millisecond, 5*time.Second)}
+func drawFaults(r *rand.Rand, f field, within time.Duration) (all []runner.Scheduled) {
+	drawn := runner.Scheduled{Name: f.fault, When: f.state, After: between(r, 500*time.Millisecond, within), Lasts: between(r, 500*time.Millisecond, 5*time.Second)}
 	if kind(f.fault).Effect == evidence.Paused {
 		drawn.Lasts = between(r, 500*time.Millisecond, 14*time.Second) // often past the lease
 	}
-	if !scenarios.FaultNeeds(f.fault, faults.NeedsDuration) {
+	if !runner.FaultNeeds(f.fault, faults.NeedsDuration) {
 		drawn.Lasts = 0
 	}
-	if r.IntN(2) == 0 && scenarios.FaultNeeds(f.fault, faults.NeedsShare) {
+	if r.IntN(2) == 0 && runner.FaultNeeds(f.fault, faults.NeedsShare) {
 		drawn.Share = 0.3
 	}
 	if lead := leads[f.state]; lead != "" {
-		before := max(0, drawn.After-scenarios.Duration(2*time.Second))
-		all = append(all, scenarios.Scheduled{Name: lead, After: before, Lasts: scenarios.Duration(8 * time.Second), Share: 0.2})
+		before := max(0, drawn.After-runner.Duration(2*time.Second))
+		all = append(all, runner.Scheduled{Name: lead, After: before, Lasts: runner.Duration(8 * time.Second), Share: 0.2})
 	}
 	return append(all, drawn)
 }
 
-func between(r *rand.Rand, from, to time.Duration) scenarios.Duration {
-	return scenarios.Duration((from + time.Duration(r.Float64()*float64(to-from))).Round(time.Millisecond))
+func between(r *rand.Rand, from, to time.Duration) runner.Duration {
+	return runner.Duration((from + time.Duration(r.Float64()*float64(to-from))).Round(time.Millisecond))
 }

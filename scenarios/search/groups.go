@@ -8,7 +8,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
 // group is a schedule with all faults of one [faults.Group].
@@ -79,22 +79,22 @@ func groupOrder(seed uint64) []int {
 
 // everyGroup draws the first schedules, from the seed alone, and adds further ones. It sorts the longest to the front, so that none runs on when the others have
 // ended, and one that runs alone to the end.
-func (p *Plan) everyGroup(further ...scenarios.Schedule) []scenarios.Schedule {
+func (p *Plan) everyGroup(further ...runner.Schedule) []runner.Schedule {
 	earlier := p.Planned
 	p.Planned = Coverage{} // or the nests would leave out what an earlier search has tried
-	all := make([]scenarios.Schedule, len(groups))
+	all := make([]runner.Schedule, len(groups))
 	for i := range all {
 		all[i] = p.Next()
 	}
 	p.Planned = earlier
 	all = append(all, further...)
-	length := func(s scenarios.Schedule) time.Duration {
+	length := func(s runner.Schedule) time.Duration {
 		if mustRunAlone(s) {
 			return 0
 		}
 		return max(faultsEnd(s), nestsLast(s))
 	}
-	slices.SortStableFunc(all, func(a, b scenarios.Schedule) int { return cmp.Compare(length(b), length(a)) })
+	slices.SortStableFunc(all, func(a, b runner.Schedule) int { return cmp.Compare(length(b), length(a)) })
 	return all
 }
 
@@ -127,24 +127,24 @@ var firstTurns = map[faults.Group][]string{
 }
 
 // names returns the faults of the group that the schedule can have.
-func (g group) names(s scenarios.Schedule) []string {
+func (g group) names(s runner.Schedule) []string {
 	all := scheduled(s.Monolith, func(k faults.Kind) bool { return g.has(k) && s.Allows(k.Name) })
 	first := slices.DeleteFunc(slices.Clone(firstTurns[g.faults]), func(name string) bool { return !slices.Contains(all, name) })
 	return append(first, slices.DeleteFunc(all, func(name string) bool { return slices.Contains(first, name) })...)
 }
 
 const (
-	// pastTimers is longer than each timer that [scenarios.Schedule.DrawThresholds] draws.
+	// pastTimers is longer than each timer that [runner.Schedule.DrawThresholds] draws.
 	pastTimers = 4500 * time.Millisecond
 	// longOutage is so long that a customer cancels in it, and the reminder falls due well after that.
 	longOutage = 13 * time.Second
 )
 
 // drawGroup switches the sweeper off, because it would hide a lost message.
-func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []field) {
-	s = scenarios.Schedule{Variant: g.variant, Marketing: g.marketing, NoSweeper: true}
+func (p *Plan) drawGroup(r *rand.Rand, g group) (s runner.Schedule, met []field) {
+	s = runner.Schedule{Variant: g.variant, Marketing: g.marketing, NoSweeper: true}
 	if p.Monolith {
-		s = scenarios.Schedule{Variant: g.variant, Monolith: true}
+		s = runner.Schedule{Variant: g.variant, Monolith: true}
 	}
 	if g.faults == faults.GroupNested {
 		return p.drawNestedGroup(r, s)
@@ -159,25 +159,25 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s scenarios.Schedule, met []fie
 }
 
 // drawFault returns a fault of the group, behind those that it needs, and the state of the emails that it is to meet.
-func (g group) drawFault(r *rand.Rand, s scenarios.Schedule, name string) (all []scenarios.Scheduled, state string) {
+func (g group) drawFault(r *rand.Rand, s runner.Schedule, name string) (all []runner.Scheduled, state string) {
 	state = "PENDING"
 	f := drawFaults(r, field{name, state}, faultsWithin*2/3)[0]
 	at := func(after, lasts time.Duration) {
 		f.When = ""
-		f.After = scenarios.Duration(after)
+		f.After = runner.Duration(after)
 		if f.Lasts > 0 {
-			f.Lasts = scenarios.Duration(lasts)
+			f.Lasts = runner.Duration(lasts)
 		}
 	}
 	fromStart := func(lasts time.Duration, share float64) {
 		f.After = 0
-		f.Lasts = scenarios.Duration(lasts)
+		f.Lasts = runner.Duration(lasts)
 		f.Share = share
 	}
 	switch k := kind(name); {
 	case k.Needs&faults.NeedsDead != 0:
 		state, f.When = "DEAD", "DEAD"
-		f.After = scenarios.Duration(faultsWithin * 2 / 3)
+		f.After = runner.Duration(faultsWithin * 2 / 3)
 		if kind(leads[state]).Group != g.faults {
 			all = append(all, leading(state, f.After.D()+time.Second, 0.12))
 		}
@@ -207,7 +207,7 @@ func (g group) drawFault(r *rand.Rand, s scenarios.Schedule, name string) (all [
 	case g.faults == faults.GroupLease && k.Effect == evidence.Paused:
 		fromStart(11*time.Second, 0) // past the lease
 	case g.faults == faults.GroupLease:
-		f.Lasts = scenarios.Duration(3 * time.Second)
+		f.Lasts = runner.Duration(3 * time.Second)
 	case name == faults.ProviderRequests: // before the throttle, which would hide it
 		at(0, time.Second)
 	case name == faults.ProviderParallel: // before the other limits, and while emails take long enough to overlap
@@ -237,7 +237,7 @@ func (g group) drawFault(r *rand.Rand, s scenarios.Schedule, name string) (all [
 		state, f.When = "FAILED", "FAILED"
 		all = append(all, leading(state, faultsWithin, 0.2))
 	case outlastsTimers(k):
-		f.Lasts = max(f.Lasts, scenarios.Duration(pastTimers))
+		f.Lasts = max(f.Lasts, runner.Duration(pastTimers))
 	}
 	return append(all, f), state
 }
@@ -249,39 +249,39 @@ func outlastsTimers(k faults.Kind) bool {
 }
 
 // leading is the fault that brings a share of the emails into a state, from the start on.
-func leading(state string, lasts time.Duration, share float64) scenarios.Scheduled {
-	return scenarios.Scheduled{Name: leads[state], Lasts: scenarios.Duration(lasts), Share: share}
+func leading(state string, lasts time.Duration, share float64) runner.Scheduled {
+	return runner.Scheduled{Name: leads[state], Lasts: runner.Duration(lasts), Share: share}
 }
 
 // drawStoppedQueues stops two queues other than that of the tickets, while emails are retried and given up.
-func drawStoppedQueues(r *rand.Rand, s scenarios.Schedule, f scenarios.Scheduled) []scenarios.Scheduled {
-	all := []scenarios.Scheduled{leading("FAILED", faultsWithin, 0.3), leading("DEAD", faultsWithin, 0.1)}
+func drawStoppedQueues(r *rand.Rand, s runner.Schedule, f runner.Scheduled) []runner.Scheduled {
+	all := []runner.Scheduled{leading("FAILED", faultsWithin, 0.3), leading("DEAD", faultsWithin, 0.1)}
 	queues := slices.DeleteFunc(s.Queues(), func(queue string) bool { return queue == "q.notify.ticket" })
 	for _, i := range r.Perm(len(queues))[:2] {
 		f.Queue = queues[i]
-		f.Lasts = scenarios.Duration(pastTimers)
+		f.Lasts = runner.Duration(pastTimers)
 		all = append(all, f)
 	}
 	return all
 }
 
 // inTurn begins a fault when those of the schedule are over. A stall lasts until a client gives its node up.
-func inTurn(s scenarios.Schedule, name string) scenarios.Scheduled {
-	f := scenarios.Scheduled{Name: name, After: scenarios.Duration(faultsEnd(s) + time.Second)}
+func inTurn(s runner.Schedule, name string) runner.Scheduled {
+	f := runner.Scheduled{Name: name, After: runner.Duration(faultsEnd(s) + time.Second)}
 	switch k := kind(name); {
 	case k.Needs&faults.NeedsDuration == 0:
 	case k.Effect == evidence.Stalled && k.Needs&faults.NeedsServers == 0 && !k.Breaks(evidence.MailServer):
-		f.Lasts = scenarios.Duration(9 * time.Second)
+		f.Lasts = runner.Duration(9 * time.Second)
 	case k.Group == faults.GroupInTurn && !k.Breaks(evidence.Postgres):
-		f.Lasts = scenarios.Duration(2 * time.Second)
+		f.Lasts = runner.Duration(2 * time.Second)
 	default:
-		f.Lasts = scenarios.Duration(pastTimers)
+		f.Lasts = runner.Duration(pastTimers)
 	}
 	return f
 }
 
 // faultsEnd is when the last fault that is inside no other is expected to be over.
-func faultsEnd(s scenarios.Schedule) (end time.Duration) {
+func faultsEnd(s runner.Schedule) (end time.Duration) {
 	for _, f := range s.Faults {
 		lasts := f.Lasts.D()
 		switch k := kind(f.Name); {
@@ -300,7 +300,7 @@ func faultsEnd(s scenarios.Schedule) (end time.Duration) {
 }
 
 // turnsLast is how long customers must book, so that each long outage of a schedule meets some. It is 0 without one.
-func turnsLast(s scenarios.Schedule) time.Duration {
+func turnsLast(s runner.Schedule) time.Duration {
 	long := []faults.Group{faults.GroupInTurn, faults.GroupSilence, faults.GroupQueues, faults.GroupBacklog, faults.Alone}
 	if slices.ContainsFunc(long, func(g faults.Group) bool { return has(s, g) }) {
 		return faultsEnd(s)
@@ -308,6 +308,6 @@ func turnsLast(s scenarios.Schedule) time.Duration {
 	return 0
 }
 
-func has(s scenarios.Schedule, g faults.Group) bool {
-	return slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return kind(f.Name).Group == g })
+func has(s runner.Schedule, g faults.Group) bool {
+	return slices.ContainsFunc(s.Faults, func(f runner.Scheduled) bool { return kind(f.Name).Group == g })
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/scenarios"
 )
 
 // searchWith runs a search whose schedules take so long each, and in which each fault takes effect.
-func searchWith(t *testing.T, s *Search, each, length time.Duration) (ran []scenarios.Schedule) {
+func searchWith(t *testing.T, s *Search, each, length time.Duration) (ran []runner.Schedule) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		s.Dir = t.TempDir()
 		s.Coverage = full() // as after many searches
-		s.execute = func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
+		s.execute = func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
 			_, err := schedule.Scenario("schedule")
 			result := summary.Scenario{Verdict: verify.Pass}
 			for _, f := range schedule.Faults {
@@ -68,7 +68,7 @@ func TestAnOutageOfEachServerOutlastsEveryTimer(t *testing.T) {
 		plan, crossed := Plan{Seed: seed, Planned: Coverage{}}, map[string]bool{}
 		for _, s := range plan.everyGroup() {
 			require.NotEmpty(t, s.Timers)
-			var longest scenarios.Duration
+			var longest runner.Duration
 			for _, timer := range s.Timers {
 				longest = max(longest, timer)
 			}
@@ -91,7 +91,7 @@ func TestRemindersAreCancelledAndFallDueWhileTheBridgeIsStuck(t *testing.T) {
 		from, to := s.Faults[0].After, s.Faults[0].After+s.Faults[0].Lasts
 		judged := 0
 		for _, b := range s.Customers {
-			if b.Reminder == 0 || len(b.Then) == 0 || b.Then[0].Do != scenarios.Cancel {
+			if b.Reminder == 0 || len(b.Then) == 0 || b.Then[0].Do != runner.Cancel {
 				continue
 			}
 			cancelled, due := b.At+b.Then[0].After, b.At+b.Reminder
@@ -115,7 +115,7 @@ func TestOnlyAGroupThatNeedsTheSweeperHasIt(t *testing.T) {
 func TestShrinkingDropsThresholdsThatDoNotMatter(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
 		if len(s.Timers) > 0 {
 			return lost, nil
 		}

@@ -6,7 +6,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
 // The streams of a search's seed that decide on the log reader and on monolithd.
@@ -48,19 +48,19 @@ func groupIndexes(set []faults.Group) (indexes []int) {
 }
 
 // drawLogReader decides whether the reader of Postfix's log runs in the schedule of a group.
-func (p *Plan) drawLogReader(s *scenarios.Schedule) {
+func (p *Plan) drawLogReader(s *runner.Schedule) {
 	if p.drawn >= len(groups) {
 		return
 	}
 	firstSeed := p.Seed - uint64(p.drawn) //nolint:gosec // it counts from 0
 	if groupsWithLogReader(firstSeed)[p.index()] && suitsLogReader(*s) {
-		s.Reconcile = scenarios.ByPostfixLog
+		s.Reconcile = runner.ByPostfixLog
 	}
 }
 
 // suitsLogReader reports that a schedule can have the reader, and that its checks then stay true and as strict.
-func suitsLogReader(s scenarios.Schedule) bool {
-	breaksRabbitMQ := func(f scenarios.Scheduled) bool { return kind(f.Name).Breaks(evidence.RabbitMQ) }
+func suitsLogReader(s runner.Schedule) bool {
+	breaksRabbitMQ := func(f runner.Scheduled) bool { return kind(f.Name).Breaks(evidence.RabbitMQ) }
 	switch {
 	case s.Reconcile != "" || !s.AllowsPostfixLog():
 		return false

@@ -8,11 +8,11 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
-func hasFault(s scenarios.Schedule, name string) bool {
-	return slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return f.Name == name })
+func hasFault(s runner.Schedule, name string) bool {
+	return slices.ContainsFunc(s.Faults, func(f runner.Scheduled) bool { return f.Name == name })
 }
 
 func TestEverySeedInterruptsSendsWithAndWithoutTheLogReader(t *testing.T) {
@@ -26,14 +26,14 @@ func TestEverySeedInterruptsSendsWithAndWithoutTheLogReader(t *testing.T) {
 			for _, s := range all {
 				isLike := slices.ContainsFunc(like, func(name string) bool { return hasFault(s, name) })
 				if isLike {
-					reads[s.Reconcile == scenarios.ByPostfixLog] = true
+					reads[s.Reconcile == runner.ByPostfixLog] = true
 				}
 			}
 			require.Len(t, reads, 2, "%v with seed %d", like, seed)
 		}
 		for _, s := range all {
 			for _, name := range []string{"killed-after-storing", "stalls-at-dot"} {
-				if s.Reconcile == scenarios.ByPostfixLog && hasFault(s, name) {
+				if s.Reconcile == runner.ByPostfixLog && hasFault(s, name) {
 					policies[name+" "+s.Variant] = true
 				}
 			}
@@ -49,7 +49,7 @@ func TestNoGroupHasALogReaderThatCannotWork(t *testing.T) {
 		for _, s := range plan.everyGroup(monolithGroups(seed)...) {
 			_, err := s.Scenario("schedule")
 			require.NoError(t, err)
-			if s.Reconcile != scenarios.ByPostfixLog {
+			if s.Reconcile != runner.ByPostfixLog {
 				continue
 			}
 			require.False(t, s.Needs(faults.NeedsDesk), s.String())

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
 // onMonolith has the sets of [groups] of which one each also runs on monolithd: for kills, for faults of the mail
@@ -17,9 +17,9 @@ var onMonolith = [][]faults.Group{
 
 // monolithGroups draws the schedules that a search of the pipeline's groups runs on monolithd. The first nested group is
 // always among them, because it sends SIGTERM while emails wait for their replies, and while Postgres is away.
-func monolithGroups(seed uint64) (all []scenarios.Schedule) {
+func monolithGroups(seed uint64) (all []runner.Schedule) {
 	plan := Plan{Seed: seed, Monolith: true, Planned: Coverage{}}
-	byGroup := make([]scenarios.Schedule, len(groups))
+	byGroup := make([]runner.Schedule, len(groups))
 	for _, i := range groupOrder(seed) {
 		byGroup[i] = plan.Next()
 	}

@@ -9,17 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
-	"mailproof/scenarios"
 )
 
 func TestEverySeedKillsAndStopsMonolithdAndBreaksItsServers(t *testing.T) {
 	t.Parallel()
 	chosen := map[string]bool{}
 	for seed := range uint64(20) {
-		var all []scenarios.Scheduled
+		var all []runner.Scheduled
 		stopsASend := false
 		for _, s := range monolithGroups(seed) {
 			require.True(t, s.Monolith)
@@ -33,9 +33,9 @@ func TestEverySeedKillsAndStopsMonolithdAndBreaksItsServers(t *testing.T) {
 			}
 		}
 		require.True(t, stopsASend, "seed %d", seed)
-		require.True(t, hasFault(scenarios.Schedule{Faults: all}, "killed-after-storing"), "seed %d", seed)
+		require.True(t, hasFault(runner.Schedule{Faults: all}, "killed-after-storing"), "seed %d", seed)
 		for _, server := range []evidence.Server{evidence.MailServer, evidence.Postgres} {
-			breaksIt := func(f scenarios.Scheduled) bool { return kind(f.Name).Breaks(server) }
+			breaksIt := func(f runner.Scheduled) bool { return kind(f.Name).Breaks(server) }
 			require.True(t, slices.ContainsFunc(all, breaksIt), "%s with seed %d", server, seed)
 		}
 	}
@@ -61,7 +61,7 @@ func TestMonolithdTakesNoFaultFromThePipelineAndTheReportNamesEachTarget(t *test
 func TestAFailureOnMonolithdIsShrunkAndSavedForMonolithd(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Seed: 1, EveryGroup: true, AlsoMonolith: true, Coverage: Coverage{}}
-	s.execute = func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
+	s.execute = func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
 		_, err := schedule.Scenario("schedule")
 		if schedule.Monolith && hasFault(schedule, "killed-after-storing") {
 			return found(verify.Fail, "nothing-lost"), err

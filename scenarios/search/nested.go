@@ -10,7 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 func pair(inner, outer string) field { return field{inner, "while " + outer} }
 
 func scheduled(monolith bool, is func(faults.Kind) bool) []string {
-	return slices.DeleteFunc(scenarios.ScheduledFaults(monolith), func(name string) bool { return !is(kind(name)) })
+	return slices.DeleteFunc(runner.ScheduledFaults(monolith), func(name string) bool { return !is(kind(name)) })
 }
 
 func outers(monolith bool) []string { return scheduled(monolith, faults.Kind.Holds) }
@@ -38,7 +38,7 @@ func inners(monolith bool) []string {
 var firstOuters = []string{"reply-late", "mail-database-stalled", "rabbitmq-unreachable", "kafka-unreachable", "postgres-unreachable"}
 
 // drawNestedGroup has [firstOuters] for the first such entry of [groups], and otherwise pairs that nobody has visited.
-func (p *Plan) drawNestedGroup(r *rand.Rand, s scenarios.Schedule) (scenarios.Schedule, []field) {
+func (p *Plan) drawNestedGroup(r *rand.Rand, s runner.Schedule) (runner.Schedule, []field) {
 	n := nests{Plan: p, r: r, s: s}
 	n.s.OneSender = true // so that the process that ends is the one that has the work
 	if p.index() > 1 {
@@ -54,8 +54,8 @@ func (p *Plan) drawNestedGroup(r *rand.Rand, s scenarios.Schedule) (scenarios.Sc
 }
 
 // drawLaterNests also kills servers. One schedule in four has a single fault that outlasts a stop.
-func (p *Plan) drawLaterNests(r *rand.Rand) (scenarios.Schedule, []field) {
-	n := nests{Plan: p, r: r, s: scenarios.Schedule{
+func (p *Plan) drawLaterNests(r *rand.Rand) (runner.Schedule, []field) {
+	n := nests{Plan: p, r: r, s: runner.Schedule{
 		Monolith: p.Monolith, OneSender: r.IntN(4) > 0, NoSweeper: !p.Monolith,
 		Variant: []string{"at-least-once", "at-most-once", "idempotent"}[r.IntN(3)],
 	}}
@@ -72,13 +72,13 @@ func (p *Plan) drawLaterNests(r *rand.Rand) (scenarios.Schedule, []field) {
 type nests struct {
 	*Plan
 	r   *rand.Rand
-	s   scenarios.Schedule
+	s   runner.Schedule
 	met []field
 }
 
 // addUnvisited adds the outer faults with the fewest visited pairs. One that stops a server is the last.
 func (n *nests) addUnvisited(most int, stopServers bool) {
-	stops := func(outer string) bool { return scenarios.FaultNeeds(outer, faults.NeedsServers) }
+	stops := func(outer string) bool { return runner.FaultNeeds(outer, faults.NeedsServers) }
 	all := slices.DeleteFunc(outers(n.Monolith), func(outer string) bool { return stops(outer) && !stopServers })
 	n.leastFirst(all, func(outer string) (visited int) {
 		for _, inner := range inners(n.Monolith) {
@@ -113,8 +113,8 @@ func (n *nests) rank(name string) int {
 // add adds an outer fault that lasts longer than usual by more. Inside it, the allowed fault with the
 // fewest visits interrupts each part.
 func (n *nests) add(outer string, more time.Duration, allowed func(faults.Kind) bool) {
-	n.s.Faults = append(n.s.Faults, scenarios.Scheduled{
-		Name: outer, After: scenarios.Duration(nestsLast(n.s)), Lasts: between(n.r, more+1800*time.Millisecond, more+3*time.Second),
+	n.s.Faults = append(n.s.Faults, runner.Scheduled{
+		Name: outer, After: runner.Duration(nestsLast(n.s)), Lasts: between(n.r, more+1800*time.Millisecond, more+3*time.Second),
 	})
 	n.met = append(n.met, field{outer, "PENDING"})
 	all, taken := inners(n.Monolith), map[faults.Part]bool{}
@@ -124,16 +124,16 @@ func (n *nests) add(outer string, more time.Duration, allowed func(faults.Kind) 
 		if taken[k.Interrupts] || !allowed(k) {
 			continue
 		}
-		f := scenarios.Scheduled{Name: inner, While: outer, After: between(n.r, 700*time.Millisecond, 1200*time.Millisecond)}
+		f := runner.Scheduled{Name: inner, While: outer, After: between(n.r, 700*time.Millisecond, 1200*time.Millisecond)}
 		if k.Needs&faults.NeedsDuration != 0 {
-			f.Lasts = scenarios.Duration(time.Second)
+			f.Lasts = runner.Duration(time.Second)
 		}
 		n.s.Faults, n.met, taken[k.Interrupts] = append(n.s.Faults, f), append(n.met, pair(inner, outer)), true
 	}
 }
 
 // nestsLast is when the last nest of a schedule is expected to end. The first begins after a second of customers.
-func nestsLast(s scenarios.Schedule) time.Duration {
+func nestsLast(s runner.Schedule) time.Duration {
 	end := time.Second
 	for _, nest := range s.Nests() {
 		if outer := s.Faults[nest[0]]; len(nest) > 1 {
@@ -178,7 +178,7 @@ func (c Coverage) pairsLeft(monolith bool) string {
 }
 
 // only returns the faults whose index is kept. One that loses the fault around it keeps its time.
-func only(s scenarios.Schedule, keep func(i int) bool) (kept []scenarios.Scheduled) {
+func only(s runner.Schedule, keep func(i int) bool) (kept []runner.Scheduled) {
 	for i, f := range s.Faults {
 		if outer := s.Outer(i); outer >= 0 && !keep(outer) {
 			f.While, f.After = "", f.After+s.Faults[outer].After

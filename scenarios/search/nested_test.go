@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/scenarios"
 )
 
 func TestTheNestedGroupStopsTheSenderInsideEachServersFault(t *testing.T) {
@@ -46,11 +46,11 @@ func TestAPairCountsOnlyIfTheSignalCameInsideTheOuterFault(t *testing.T) {
 func TestShrinkingKeepsTheOnePairThatMatters(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
 		if _, err := s.Scenario("smaller"); err != nil {
 			return summary.Scenario{}, err
 		}
-		if slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool {
+		if slices.ContainsFunc(s.Faults, func(f runner.Scheduled) bool {
 			return f.Name == "mail-service-stopped" && f.While == "rabbitmq-unreachable"
 		}) {
 			return lost, nil
@@ -67,7 +67,7 @@ func TestReportsArriveWhilePostgresRefusesConnections(t *testing.T) {
 	t.Parallel()
 	plan := Plan{Planned: Coverage{}, drawn: slices.IndexFunc(groups, func(g group) bool { return g.faults == kind("postgres-refuses").Group })}
 	s := plan.Next()
-	require.True(t, slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool {
+	require.True(t, slices.ContainsFunc(s.Faults, func(f runner.Scheduled) bool {
 		return f.Name == "reports-arrive" && f.While == "postgres-refuses"
 	}))
 	scenario, err := s.Scenario("in-turn")

@@ -4,9 +4,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/scenarios"
 )
 
 // noteTried needs s.mu.
@@ -20,7 +20,7 @@ func (s *Search) noteTried(faults []summary.FaultResult) {
 }
 
 // Target names the system on which a schedule runs.
-func Target(s scenarios.Schedule) string {
+func Target(s runner.Schedule) string {
 	if s.Monolith {
 		return summary.OnMonolith
 	}
@@ -28,10 +28,10 @@ func Target(s scenarios.Schedule) string {
 }
 
 // noteRun needs s.mu.
-func (s *Search) noteRun(folder string, schedule scenarios.Schedule, verdict verify.Verdict) {
+func (s *Search) noteRun(folder string, schedule runner.Schedule, verdict verify.Verdict) {
 	run := summary.SearchRun{
 		Schedule: folder, Target: Target(schedule), Variant: schedule.Variant, Verdict: verdict,
-		LogReader: schedule.Reconcile == scenarios.ByPostfixLog,
+		LogReader: schedule.Reconcile == runner.ByPostfixLog,
 	}
 	for _, f := range schedule.Faults {
 		if !slices.Contains(run.Faults, f.Name) {
@@ -51,7 +51,7 @@ func (s *Search) Report() summary.Search {
 		Tried: []string{}, NotTried: []string{}, Coverage: s.Coverage.Table(s.Monolith), Repeated: s.repeated, Outcomes: p.Outcomes,
 		Runs: slices.Clone(s.runs),
 	}
-	for _, name := range scenarios.ScheduledFaults(s.Monolith) {
+	for _, name := range runner.ScheduledFaults(s.Monolith) {
 		if s.tried[name] {
 			r.Tried = append(r.Tried, name)
 		} else {

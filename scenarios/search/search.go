@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
@@ -39,7 +40,7 @@ type Search struct {
 	Progress func(Progress)
 
 	// execute runs a schedule. Tests replace it.
-	execute func(ctx context.Context, schedule scenarios.Schedule, dir string) (summary.Scenario, error)
+	execute func(ctx context.Context, schedule runner.Schedule, dir string) (summary.Scenario, error)
 
 	hasRabbitMQ bool // RabbitMQ is among the servers
 
@@ -92,7 +93,7 @@ func (p Progress) Verdict() verify.Verdict {
 
 // Found is a schedule under which the system breaks a promise.
 type Found struct {
-	Schedule scenarios.Schedule
+	Schedule runner.Schedule
 	Result   summary.Scenario
 	Dir      string // of its evidence
 	// Failed of Runs runs of the schedule failed in the same way.
@@ -103,10 +104,10 @@ type Found struct {
 func (f *Found) Check() string { return f.Result.Findings[0].Invariant }
 
 // New returns a search on the servers of a launcher.
-func New(on scenarios.Launcher) *Search {
+func New(on runner.Launcher) *Search {
 	return &Search{
 		Apart: customers / perSecond * time.Second / 2, hasRabbitMQ: on.Versions().RabbitMQ != "",
-		execute: func(ctx context.Context, schedule scenarios.Schedule, dir string) (summary.Scenario, error) {
+		execute: func(ctx context.Context, schedule runner.Schedule, dir string) (summary.Scenario, error) {
 			return run(ctx, on, schedule, dir)
 		},
 	}
@@ -123,13 +124,13 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 	}
 	end := time.Now().Add(length)
 	plan := Plan{Seed: s.Seed, Monolith: s.Monolith, RabbitMQ: s.hasRabbitMQ, Planned: s.Coverage.clone()}
-	var required []scenarios.Schedule // these run first, and also after the end
+	var required []runner.Schedule // these run first, and also after the end
 	if s.EveryGroup {
 		required = s.planGroups(&plan)
 	}
 	isWanted := func(n int) bool { return n <= len(required) || time.Now().Before(end) }
 	err := while(ctx, isWanted, s.Parallel, func(n int) func(context.Context) error {
-		var schedule scenarios.Schedule
+		var schedule runner.Schedule
 		if n <= len(required) {
 			schedule = required[n-1]
 		} else {
@@ -147,8 +148,8 @@ func (s *Search) Run(ctx context.Context, length time.Duration) (*Found, error) 
 }
 
 // planGroups draws the schedule of each group of faults, and announces their number.
-func (s *Search) planGroups(plan *Plan) []scenarios.Schedule {
-	var onMonolith []scenarios.Schedule
+func (s *Search) planGroups(plan *Plan) []runner.Schedule {
+	var onMonolith []runner.Schedule
 	if s.AlsoMonolith {
 		onMonolith = monolithGroups(s.Seed)
 	}
@@ -166,7 +167,7 @@ func (s *Search) announceProgress() {
 
 // mustRunAlone reports a schedule that needs the servers for itself. Tickets are on time beside a full flood, but
 // not beside other schedules too.
-func mustRunAlone(s scenarios.Schedule) bool {
+func mustRunAlone(s runner.Schedule) bool {
 	return s.Marketing >= fullFlood || s.WholeCampaign || s.Exclusive()
 }
 
@@ -189,7 +190,7 @@ func (r round) strictness() strictness {
 
 // trial is one run of a schedule.
 type trial struct {
-	schedule scenarios.Schedule
+	schedule runner.Schedule
 	dir      string
 	round    round
 	// isWanted is asked when a first round could start: the search's time may have ended while it waited.
@@ -209,7 +210,7 @@ func (t trial) asFound(result summary.Scenario) *Found {
 
 // runAndRepeat runs a schedule, and repeats it alone if that run is undecided. Its error ends the search, and is
 // errFound if the schedule fails.
-func (s *Search) runAndRepeat(ctx context.Context, schedule scenarios.Schedule, dir string, isWanted func() bool) error {
+func (s *Search) runAndRepeat(ctx context.Context, schedule runner.Schedule, dir string, isWanted func() bool) error {
 	first, err := s.runTrial(ctx, trial{schedule: schedule, dir: dir, round: firstRound, isWanted: isWanted})
 	if err != nil {
 		return err
@@ -356,7 +357,7 @@ func (s *Search) keepUndecided(dir string) error {
 }
 
 // run runs one schedule and saves it beside its evidence.
-func run(ctx context.Context, on scenarios.Launcher, schedule scenarios.Schedule, dir string) (summary.Scenario, error) {
+func run(ctx context.Context, on runner.Launcher, schedule runner.Schedule, dir string) (summary.Scenario, error) {
 	scenario, err := schedule.Scenario("schedule")
 	if err != nil {
 		return summary.Scenario{}, err
@@ -367,11 +368,11 @@ func run(ctx context.Context, on scenarios.Launcher, schedule scenarios.Schedule
 	if err := writeJSON(filepath.Join(dir, FileName), schedule); err != nil {
 		return summary.Scenario{}, err
 	}
-	runner := scenarios.Runner{
+	r := runner.Runner{
 		Launcher: on, Checks: scenarios.Checks, Dir: dir, Seed: schedule.Seed, Clock: evidence.Now, EndStalled: true,
 		Again: func(...string) string { return "" }, Watch: silent{},
 	}
-	sum, err := runner.Run(ctx, []scenarios.Scenario{scenario})
+	sum, err := r.Run(ctx, []runner.Scenario{scenario})
 	switch {
 	case ctx.Err() != nil:
 		return summary.Scenario{}, nil // whoever stopped it knows why
@@ -384,14 +385,14 @@ func run(ctx context.Context, on scenarios.Launcher, schedule scenarios.Schedule
 }
 
 // FileName of a schedule, beside its evidence.
-const FileName = scenarios.ScheduleFile
+const FileName = runner.ScheduleFile
 
 // silent watches nothing: many schedules run at a time.
 type silent struct{}
 
-func (silent) Begin(int, int, scenarios.Scenario, scenarios.Variant) {}
-func (silent) Status(scenarios.Status)                               {}
-func (silent) Done(summary.Scenario)                                 {}
+func (silent) Begin(int, int, runner.Scenario, runner.Variant) {}
+func (silent) Status(runner.Status)                            {}
+func (silent) Done(summary.Scenario)                           {}
 
 // Save writes the schedule, and returns what happened as text.
 func (f *Found) Save(dir string) (string, error) {
@@ -403,7 +404,7 @@ func (f *Found) Save(dir string) (string, error) {
 	fmt.Fprintf(&b, "customers: %d, faults: %d; %s fails in %d of %d runs\n  policy %s\n",
 		len(f.Schedule.Customers), len(f.Schedule.Faults), f.Check(), f.Failed, f.Runs, f.Schedule.Variant)
 	b.WriteString("  on " + Target(f.Schedule) + "\n")
-	if f.Schedule.Reconcile == scenarios.ByPostfixLog {
+	if f.Schedule.Reconcile == runner.ByPostfixLog {
 		b.WriteString("  the log reader runs\n")
 	}
 	if len(f.Schedule.Timers) > 0 {

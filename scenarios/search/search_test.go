@@ -14,6 +14,7 @@ import (
 
 	"mailproof/harness/evidence"
 	catalogue "mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/scenarios"
@@ -125,7 +126,7 @@ func TestFaultsThatHideEachOtherComeInTurnWhileCustomersBook(t *testing.T) {
 	for seed := range uint64(20) {
 		plan := Plan{Seed: seed, Planned: Coverage{}, drawn: slices.IndexFunc(groups, func(g group) bool { return g.faults == catalogue.GroupInTurn })}
 		s := plan.Next()
-		s.Faults = slices.DeleteFunc(s.Faults, func(f scenarios.Scheduled) bool { return f.While != "" })
+		s.Faults = slices.DeleteFunc(s.Faults, func(f runner.Scheduled) bool { return f.While != "" })
 		require.Greater(t, len(s.Faults), 1)
 		for i, f := range s.Faults[1:] {
 			require.Greater(t, f.After, s.Faults[i].After+s.Faults[i].Lasts)
@@ -150,7 +151,7 @@ func TestMonolithdUsesRabbitMQOnlyWhereThatRuns(t *testing.T) {
 		for range groups {
 			scenario, err := plan.Next().Scenario("schedule")
 			require.NoError(t, err)
-			uses = uses || !scenarios.NeedPostgresOnly([]scenarios.Scenario{scenario})
+			uses = uses || !scenarios.NeedPostgresOnly([]runner.Scenario{scenario})
 		}
 		require.Equal(t, runs, uses)
 	}
@@ -164,7 +165,7 @@ func TestTheFirstSchedulesHaveEachFaultThatStopsNoServer(t *testing.T) {
 			for range groups {
 				plan.Next()
 			}
-			for _, name := range scenarios.ScheduledFaults(monolith) {
+			for _, name := range runner.ScheduledFaults(monolith) {
 				if kind(name).Needs&catalogue.NeedsServers == 0 {
 					require.NotEmpty(t, plan.Planned[name], "%s is in no group with seed %d", name, seed)
 				}
@@ -179,7 +180,7 @@ func TestLongEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
 	}
 	t.Parallel()
 	for _, monolith := range []bool{false, true} {
-		plan, faults := Plan{Monolith: monolith, Planned: Coverage{}}, len(scenarios.ScheduledFaults(monolith))
+		plan, faults := Plan{Monolith: monolith, Planned: Coverage{}}, len(runner.ScheduledFaults(monolith))
 		for n := range 3 * len(fields(monolith)) {
 			_, err := plan.Next().Scenario("schedule")
 			require.NoError(t, err)
@@ -198,19 +199,19 @@ func TestShrinkingAimsTheFaultAtOneCustomer(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
 	lost.Findings[0].Key = "ticket:b2"
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
 		if len(s.Faults) == 1 && s.Faults[0].Share == 0 && s.Faults[0].When == "" && s.Faults[0].After < s.Customers[0].At {
 			return lost, nil
 		}
 		return summary.Scenario{Verdict: verify.Pass}, nil
 	}}
-	const second = scenarios.Duration(time.Second)
-	last, err := s.Shrink(t.Context(), &Found{Result: lost, Schedule: scenarios.Schedule{
-		Customers: []scenarios.Booking{{ID: "b1", At: 4 * second}, {ID: "b2", At: 5 * second}},
-		Faults:    []scenarios.Scheduled{{Name: "reply-lost", After: 3 * second, When: "SENDING", Share: 0.3}},
+	const second = runner.Duration(time.Second)
+	last, err := s.Shrink(t.Context(), &Found{Result: lost, Schedule: runner.Schedule{
+		Customers: []runner.Booking{{ID: "b1", At: 4 * second}, {ID: "b2", At: 5 * second}},
+		Faults:    []runner.Scheduled{{Name: "reply-lost", After: 3 * second, When: "SENDING", Share: 0.3}},
 	}}, time.Minute, func(string) {})
 	require.NoError(t, err)
-	require.Equal(t, []scenarios.Booking{{ID: "b2", At: soonest}}, last.Schedule.Customers)
+	require.Equal(t, []runner.Booking{{ID: "b2", At: soonest}}, last.Schedule.Customers)
 	require.Equal(t, repeats, last.Failed)
 }
 
@@ -244,12 +245,12 @@ func TestSearchFindsAScheduleAndMakesItSmaller(t *testing.T) {
 	var victim string
 	s := Search{
 		Dir: t.TempDir(), CoverageFile: t.TempDir() + "/coverage.json", Seed: 1, Parallel: 3, Coverage: Coverage{},
-		execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
-			killed := slices.ContainsFunc(schedule.Faults, func(f scenarios.Scheduled) bool { return f.Name == "mail-service-killed" })
+		execute: func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
+			killed := slices.ContainsFunc(schedule.Faults, func(f runner.Scheduled) bool { return f.Name == "mail-service-killed" })
 			if killed && victim == "" {
 				victim = schedule.Customers[len(schedule.Customers)/2].ID
 			}
-			if !killed || !slices.ContainsFunc(schedule.Customers, func(b scenarios.Booking) bool { return b.ID == victim }) {
+			if !killed || !slices.ContainsFunc(schedule.Customers, func(b runner.Booking) bool { return b.ID == victim }) {
 				return summary.Scenario{Verdict: verify.Pass}, nil
 			}
 			return summary.Scenario{Verdict: verify.Fail, Findings: []verify.Finding{{Invariant: "nothing-lost", Verdict: verify.Fail, Key: "ticket:" + victim}}}, nil
@@ -292,7 +293,7 @@ func TestWhatIsUndecidedRunsAgainAlone(t *testing.T) {
 				runs := 0
 				s := Search{
 					Dir: t.TempDir(), CoverageFile: t.TempDir() + "/coverage.json", Coverage: Coverage{},
-					execute: func(context.Context, scenarios.Schedule, string) (summary.Scenario, error) {
+					execute: func(context.Context, runner.Schedule, string) (summary.Scenario, error) {
 						time.Sleep(time.Minute)
 						if runs++; runs == 1 {
 							return c.first, nil
@@ -317,7 +318,7 @@ func TestOnlyAMachineThatCanDecideFailsASystemThatIsStillBusy(t *testing.T) {
 		result.Machine = machine
 		result, fails := asFailure(result, strict)
 		require.Equal(t, want, fails)
-		require.Equal(t, want, (&Search{Parallel: 3}).atOnce(&Found{Result: result}, scenarios.Schedule{}) == 1, "it is made smaller by runs alone")
+		require.Equal(t, want, (&Search{Parallel: 3}).atOnce(&Found{Result: result}, runner.Schedule{}) == 1, "it is made smaller by runs alone")
 	}
 }
 
@@ -325,7 +326,7 @@ func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Coverage: Coverage{}}
 	s.CoverageFile = filepath.Join(s.Dir, "coverage.json")
-	s.execute = func(_ context.Context, _ scenarios.Schedule, dir string) (summary.Scenario, error) {
+	s.execute = func(_ context.Context, _ runner.Schedule, dir string) (summary.Scenario, error) {
 		if time.Sleep(time.Minute); filepath.Base(dir) == "0002" {
 			return found(verify.Invalid, "on-time"), nil
 		}
@@ -343,7 +344,7 @@ func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
 	passed := r.Schedules - 1
 	require.Equal(t, verify.Outcomes{Confirmed: 3 * passed, Delivered: passed, Cancelled: 2 * passed}, r.Outcomes)
 	require.Equal(t, []string{"reply-lost"}, r.Tried)
-	require.Len(t, r.NotTried, len(scenarios.ScheduledFaults(false))-1)
+	require.Len(t, r.NotTried, len(runner.ScheduledFaults(false))-1)
 	require.Equal(t, []summary.Repeated{{Schedule: "0002", First: found(verify.Invalid, "on-time").Findings[0], Alone: verify.Pass}}, r.Repeated)
 }
 
@@ -351,7 +352,7 @@ func TestTheReportOfAFailedSearchHasItsChecksAndItsEvidence(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Coverage: Coverage{}}
 	s.CoverageFile = filepath.Join(s.Dir, "coverage.json")
-	s.execute = func(context.Context, scenarios.Schedule, string) (summary.Scenario, error) {
+	s.execute = func(context.Context, runner.Schedule, string) (summary.Scenario, error) {
 		result := found(verify.Fail, verify.NoCrash)
 		result.Dir = "variant"
 		return result, nil
@@ -369,7 +370,7 @@ func TestSchedulesStartApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, starts := time.Now(), make(chan time.Duration, 100)
 		s := Search{Dir: t.TempDir(), Coverage: Coverage{}, Parallel: 3, Apart: 4 * time.Second}
-		s.execute = func(context.Context, scenarios.Schedule, string) (summary.Scenario, error) {
+		s.execute = func(context.Context, runner.Schedule, string) (summary.Scenario, error) {
 			starts <- time.Since(began)
 			time.Sleep(time.Minute)
 			return summary.Scenario{Verdict: verify.Pass}, nil
@@ -383,7 +384,7 @@ func TestSchedulesStartApart(t *testing.T) {
 func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 	t.Parallel()
 	flaky := 0
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
 		if len(schedule.Faults) == 0 {
 			if flaky++; flaky%3 != 0 {
 				return summary.Scenario{Verdict: verify.Pass}, nil
@@ -391,7 +392,7 @@ func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 		}
 		return found(verify.Fail, "nothing-lost"), nil
 	}}
-	first := &Found{Schedule: scenarios.Schedule{Faults: []scenarios.Scheduled{{Name: "reply-lost"}}}, Result: found(verify.Fail, "nothing-lost")}
+	first := &Found{Schedule: runner.Schedule{Faults: []runner.Scheduled{{Name: "reply-lost"}}}, Result: found(verify.Fail, "nothing-lost")}
 	last, err := s.Shrink(t.Context(), first, time.Minute, func(string) {})
 	require.NoError(t, err)
 	require.Len(t, last.Schedule.Faults, 1)
@@ -410,7 +411,7 @@ func TestASearchWhoseFaultsProvedNothingDoesNotPass(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := Search{
 				Dir: t.TempDir(), Coverage: Coverage{},
-				execute: func(_ context.Context, s scenarios.Schedule, _ string) (summary.Scenario, error) {
+				execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
 					if time.Sleep(time.Minute); len(s.Faults) == 0 {
 						return summary.Scenario{Verdict: verify.Pass}, nil
 					}
@@ -435,7 +436,7 @@ func TestASearchOpensWithKillsAndTheSeedOrdersTheOtherGroups(t *testing.T) {
 		require.Subset(t, scenario.FaultNames, []string{"mail-service-killed", "killed-after-storing", "reply-lost"})
 		require.Equal(t, "at-most-once", first.Variant)
 		require.Positive(t, first.Marketing)
-		require.True(t, slices.ContainsFunc(first.Customers, func(b scenarios.Booking) bool { return b.Overtaken }))
+		require.True(t, slices.ContainsFunc(first.Customers, func(b runner.Booking) bool { return b.Overtaken }))
 		require.True(t, has(plan.Next(), catalogue.GroupBesideTickets))
 		require.ElementsMatch(t, rand.Perm(len(groups)), plan.order, "a long search tries each group")
 		third[plan.index()] = true
@@ -454,7 +455,7 @@ func TestTheScheduleThatFailsMostReliablyIsReported(t *testing.T) {
 		"neither fails again":       {faults: 0, failed: 2, runs: 4},
 	} {
 		smallerRuns := 0
-		s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule scenarios.Schedule, _ string) (summary.Scenario, error) {
+		s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
 			fails := c.originalFails
 			if len(schedule.Faults) == 0 {
 				smallerRuns++
@@ -465,7 +466,7 @@ func TestTheScheduleThatFailsMostReliablyIsReported(t *testing.T) {
 			}
 			return summary.Scenario{Verdict: verify.Pass}, nil
 		}}
-		original := scenarios.Schedule{Faults: []scenarios.Scheduled{{Name: "reply-lost"}}}
+		original := runner.Schedule{Faults: []runner.Scheduled{{Name: "reply-lost"}}}
 		got, err := s.Shrink(t.Context(), &Found{Schedule: original, Result: found(verify.Fail, "on-time"), Failed: 1, Runs: 1}, time.Hour, func(string) {})
 		require.NoError(t, err)
 		require.Equal(t, []int{c.faults, c.failed, c.runs}, []int{len(got.Schedule.Faults), got.Failed, got.Runs}, name)

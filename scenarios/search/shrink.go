@@ -8,21 +8,21 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/scenarios"
 )
 
 // Shrink makes a schedule smaller for as long as the same check fails. It returns the schedule that fails most
 // reliably, which may be the original. A quarter of limit is left to find that out.
 func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say func(string)) (*Found, error) {
-	type state = failing[scenarios.Schedule, summary.Scenario]
-	last, err := shrinker[scenarios.Schedule, summary.Scenario]{
+	type state = failing[runner.Schedule, summary.Scenario]
+	last, err := shrinker[runner.Schedule, summary.Scenario]{
 		dir: s.Dir,
-		candidates: func(now state) []scenarios.Schedule {
+		candidates: func(now state) []runner.Schedule {
 			return candidates(&Found{Schedule: now.schedule, Result: now.result})
 		},
-		run: func(ctx context.Context, schedule scenarios.Schedule, dir string) (summary.Scenario, bool, error) {
+		run: func(ctx context.Context, schedule runner.Schedule, dir string) (summary.Scenario, bool, error) {
 			result, err := s.execute(ctx, schedule, dir)
 			if err != nil {
 				return result, false, err
@@ -30,7 +30,7 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say 
 			failed, fails := asFailureOf(result, f.Check(), strict)
 			return failed, fails, nil
 		},
-		atOnce: func(now state, schedule scenarios.Schedule) int {
+		atOnce: func(now state, schedule runner.Schedule) int {
 			return s.atOnce(&Found{Result: now.result}, schedule)
 		},
 		seconds: func(r summary.Scenario) float64 { return r.Seconds },
@@ -43,7 +43,7 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say 
 }
 
 // atOnce is how many runs of a schedule are made at a time. Only a run alone can fail by a time limit.
-func (s *Search) atOnce(f *Found, schedule scenarios.Schedule) int {
+func (s *Search) atOnce(f *Found, schedule runner.Schedule) int {
 	if mustRunAlone(schedule) || f.Result.Findings[0].Limit {
 		return 1
 	}
@@ -51,45 +51,45 @@ func (s *Search) atOnce(f *Found, schedule scenarios.Schedule) int {
 }
 
 // candidates are smaller schedules, those first that leave out most.
-func candidates(f *Found) (all []scenarios.Schedule) {
+func candidates(f *Found) (all []runner.Schedule) {
 	s := f.Schedule
-	with := func(change func(c *scenarios.Schedule)) {
+	with := func(change func(c *runner.Schedule)) {
 		c := s
 		change(&c)
 		all = append(all, c)
 	}
 	for _, smaller := range []int{0, smallFlood} {
 		if s.Marketing > smaller && !s.WholeCampaign { // whose faults and customers depend on its length
-			with(func(c *scenarios.Schedule) {
+			with(func(c *runner.Schedule) {
 				c.Marketing = smaller
 				c.BehindMarketing = false
 			})
 		}
 	}
-	if s.Reconcile != "" && !slices.ContainsFunc(s.Faults, func(f scenarios.Scheduled) bool { return scenarios.FaultNeeds(f.Name, faults.NeedsReports) }) {
-		with(func(c *scenarios.Schedule) { c.Reconcile = "" })
+	if s.Reconcile != "" && !slices.ContainsFunc(s.Faults, func(f runner.Scheduled) bool { return runner.FaultNeeds(f.Name, faults.NeedsReports) }) {
+		with(func(c *runner.Schedule) { c.Reconcile = "" })
 	}
 	if s.HasOwnMessages() && !s.NeedsSMS() {
 		all = append(all, s.WithoutOwnMessages())
 	}
 	if named := namedNotifications(f); len(named) < len(s.Notifications) {
-		with(func(c *scenarios.Schedule) { c.Notifications = named })
+		with(func(c *runner.Schedule) { c.Notifications = named })
 	} else if len(named) > 1 {
-		with(func(c *scenarios.Schedule) { c.Notifications = named[:1] })
+		with(func(c *runner.Schedule) { c.Notifications = named[:1] })
 	}
 	if len(s.Timers) > 0 {
-		with(func(c *scenarios.Schedule) { c.Timers = nil })
+		with(func(c *runner.Schedule) { c.Timers = nil })
 	}
 	if len(s.BatchSizes) > 0 {
-		with(func(c *scenarios.Schedule) { c.BatchSizes = nil })
+		with(func(c *runner.Schedule) { c.BatchSizes = nil })
 	}
 	if s.Login {
-		with(func(c *scenarios.Schedule) { c.Login = false })
+		with(func(c *runner.Schedule) { c.Login = false })
 	}
 	all = append(all, plainerConfigurations(s)...)
-	customers := func(keep []scenarios.Booking) {
+	customers := func(keep []runner.Booking) {
 		if len(keep) > 0 && len(keep) < len(s.Customers) {
-			with(func(c *scenarios.Schedule) { c.Customers = keep })
+			with(func(c *runner.Schedule) { c.Customers = keep })
 		}
 	}
 	if named := namedCustomers(f); len(named) > 0 {
@@ -101,13 +101,13 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 	}
 	if nests := s.Nests(); len(s.Faults) > 3 && len(nests) > 1 {
 		for half := range slices.Chunk(nests, (len(nests)+1)/2) {
-			with(func(c *scenarios.Schedule) {
+			with(func(c *runner.Schedule) {
 				c.Faults = only(s, func(i int) bool { return slices.Contains(slices.Concat(half...), i) })
 			})
 		}
 	}
 	for i := range s.Faults {
-		with(func(c *scenarios.Schedule) { c.Faults = only(s, func(other int) bool { return other != i }) })
+		with(func(c *runner.Schedule) { c.Faults = only(s, func(other int) bool { return other != i }) })
 	}
 	for parts := 2; parts <= 8 && parts <= len(s.Customers); parts *= 2 {
 		for part := range slices.Chunk(s.Customers, (len(s.Customers)+parts-1)/parts) {
@@ -118,7 +118,7 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 		if len(s.Customers) > 8 || len(b.Then) == 0 && !b.Overtaken {
 			continue
 		}
-		with(func(c *scenarios.Schedule) {
+		with(func(c *runner.Schedule) {
 			c.Customers = slices.Clone(s.Customers)
 			if b.Then = b.Then[:max(len(b.Then)-1, 0)]; len(b.Then) == 0 {
 				b.Overtaken = false
@@ -130,13 +130,13 @@ func candidates(f *Found) (all []scenarios.Schedule) {
 }
 
 // soonest is when a customer comes after faults that begin at once.
-const soonest = scenarios.Duration(200 * time.Millisecond)
+const soonest = runner.Duration(200 * time.Millisecond)
 
 // aimedAt returns the schedule with one customer and one sender. Each fault affects every email,
 // and begins immediately unless it is inside another.
-func aimedAt(b scenarios.Booking, s scenarios.Schedule) scenarios.Schedule {
+func aimedAt(b runner.Booking, s runner.Schedule) runner.Schedule {
 	b.At = soonest
-	s.Customers, s.Faults, s.OneSender = []scenarios.Booking{b}, slices.Clone(s.Faults), true
+	s.Customers, s.Faults, s.OneSender = []runner.Booking{b}, slices.Clone(s.Faults), true
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		if f.Share = 0; f.While == "" { // one inside another must still come after the customer
@@ -150,7 +150,7 @@ func aimedAt(b scenarios.Booking, s scenarios.Schedule) scenarios.Schedule {
 }
 
 // namedCustomers are those whose emails the check has named.
-func namedCustomers(f *Found) (named []scenarios.Booking) {
+func namedCustomers(f *Found) (named []runner.Booking) {
 	for _, b := range f.Schedule.Customers {
 		if f.names(b.ID) {
 			named = append(named, b)
@@ -159,8 +159,8 @@ func namedCustomers(f *Found) (named []scenarios.Booking) {
 	return named
 }
 
-func namedNotifications(f *Found) []scenarios.Notification {
-	return slices.DeleteFunc(slices.Clone(f.Schedule.Notifications), func(n scenarios.Notification) bool { return !f.names(n.Key) })
+func namedNotifications(f *Found) []runner.Notification {
+	return slices.DeleteFunc(slices.Clone(f.Schedule.Notifications), func(n runner.Notification) bool { return !f.names(n.Key) })
 }
 
 // names reports whether id is part of a key that the check has named.

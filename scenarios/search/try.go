@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"mailproof/harness/faults"
-	"mailproof/scenarios"
+	"mailproof/harness/runner"
 )
 
 // Try runs one schedule in dir, and returns nil if no check fails. Only if nothing else runs on the servers
 // does a system that is not idle in time fail too. A run that does not fail keeps no evidence.
-func (s *Search) Try(ctx context.Context, schedule scenarios.Schedule, dir string, alone bool) (*Found, error) {
+func (s *Search) Try(ctx context.Context, schedule runner.Schedule, dir string, alone bool) (*Found, error) {
 	result, err := s.execute(ctx, schedule, dir)
 	if err != nil {
 		return nil, err
@@ -44,13 +44,13 @@ func (s *Search) Broken() *Found {
 
 // Numbered is a schedule of a search, with its number from 1.
 type Numbered struct {
-	scenarios.Schedule
+	runner.Schedule
 	Number int
 }
 
 // Likely returns the schedules with which a search begins, those first that are most like a scenario with one
 // variant. It leaves out those that run alone.
-func Likely(seed uint64, like scenarios.Scenario) (all []Numbered) {
+func Likely(seed uint64, like runner.Scenario) (all []Numbered) {
 	plan := Plan{Seed: seed, Monolith: like.System.Monolith, Planned: Coverage{}}
 	for n := range len(groups) {
 		if schedule := plan.Next(); !mustRunAlone(schedule) {
@@ -62,10 +62,10 @@ func Likely(seed uint64, like scenarios.Scenario) (all []Numbered) {
 }
 
 // likeness counts what a schedule has in common with a scenario: above all faults, then the variant.
-func likeness(s scenarios.Schedule, like scenarios.Scenario) (points int) {
+func likeness(s runner.Schedule, like runner.Scenario) (points int) {
 	has := s.Faults
 	if s.Marketing > 0 {
-		has = append(slices.Clone(has), scenarios.Scheduled{Name: "flood"})
+		has = append(slices.Clone(has), runner.Scheduled{Name: "flood"})
 	}
 	for _, name := range like.FaultNames {
 		want, _ := faults.Find(faults.BuiltIn, name)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/runner"
 	"mailproof/scenarios"
 )
 
@@ -15,7 +16,7 @@ func TestALikelyScheduleIsOneOfTheSearchAndHasFaultsOfTheScenariosKind(t *testin
 	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{}), []string{"kill-mid-send/at-least-once"})
 	require.NoError(t, err)
 	first := Likely(7, chosen[0])[0]
-	require.True(t, slices.ContainsFunc(first.Faults, func(f scenarios.Scheduled) bool { return kind(f.Name).Effect == evidence.Killed }), first)
+	require.True(t, slices.ContainsFunc(first.Faults, func(f runner.Scheduled) bool { return kind(f.Name).Effect == evidence.Killed }), first)
 	plan := Plan{Seed: 7, Planned: Coverage{}}
 	for range first.Number - 1 {
 		plan.Next()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -145,12 +146,12 @@ func (s section) Specified() (rows []row) {
 
 func scenarioID(index int) string { return fmt.Sprintf("T6.%d", index+1) }
 
-func specifiedScenarios() (chosen []scenarios.Scenario) {
+func specifiedScenarios() (chosen []runner.Scenario) {
 	all := scenarios.All(scenarios.Draw{})
 	for _, name := range specified {
-		s := all[slices.IndexFunc(all, func(s scenarios.Scenario) bool { return s.Name == name })]
+		s := all[slices.IndexFunc(all, func(s runner.Scenario) bool { return s.Name == name })]
 		// T6.6 has no faults. The variants that draw some are shown among the other scenarios.
-		s.Variants = slices.DeleteFunc(s.Variants, func(v scenarios.Variant) bool { return s.Drawn != nil && s.Drawn(v, 1) != nil })
+		s.Variants = slices.DeleteFunc(s.Variants, func(v runner.Variant) bool { return s.Drawn != nil && s.Drawn(v, 1) != nil })
 		if name == "marketing-flood" { // its own title describes those variants too
 			s.Title = "customers book while 50,000 marketing emails wait; the test then stops the campaign, so most marketing emails are cancelled"
 		}
