@@ -44,7 +44,7 @@ func (c *checking) untouched() ticketLatencies {
 	})
 }
 
-// disturbed reports whether the mail server did anything to the attempt but take [runner.providerTime] for it.
+// disturbed reports whether the mail server did anything to the attempt but take its service time.
 func disturbed(a *evidence.Attempt) bool {
 	return slices.ContainsFunc(strings.Split(a.Fault, ","), func(did string) bool { return did != "" && did != "dot:delay" })
 }

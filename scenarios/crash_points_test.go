@@ -116,7 +116,7 @@ func TestEveryCrashPointIsInTheTable(t *testing.T) {
 	source, table := crashPointsOfSource(t), crashPointsOfTable()
 	require.NotEmpty(t, source)
 	for name, places := range source {
-		require.Truef(t, table[name], "crash point %q (%s) is not in the crash table: scenarios/scenario_crash_points.go", name, places)
+		require.Truef(t, table[name], "crash point %q (%s) is not in the crash table: scenarios/crash_points.go", name, places)
 	}
 	for _, name := range slices.Sorted(maps.Keys(table)) {
 		require.NotEmptyf(t, source[name], "the crash table names %q, and the source has no such point", name)

@@ -36,7 +36,7 @@ func wholeFlood() runner.Scenario {
 	}
 }
 
-// wholeFloodChecks are the assertions. A run takes them from [runner.Schedule.checks], and a test keeps both lists equal.
+// wholeFloodChecks are the assertions. A run takes them from its schedule, and a test keeps both lists equal.
 func wholeFloodChecks(v runner.Variant) []string {
 	all := append(
 		runner.EveryEmail(),          // above all: no email is missing without an alert, and none arrives twice against its policy

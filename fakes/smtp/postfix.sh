@@ -1,6 +1,6 @@
 #!/bin/bash
 # Compares the fake's replies with those of Debian's Postfix, and records them in testdata/postfix.txt.
-# It does the same for the log that the harness writes in Postfix's place, and for the moment of each line: see scenarios/internal/maillog.
+# It does the same for the log that the harness writes in Postfix's place, and for the moment of each line: see harness/runner/internal/maillog.
 # Postfix is unpacked, not installed. It discards all mail, has only a loopback interface, and ends with the test.
 # Arguments go to the test, such as -rapid.checks=100000.
 set -euo pipefail
@@ -10,7 +10,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 chmod 755 "$dir"
 go test -vet=off -c -o "$dir/test" .
-go test -vet=off -tags postfix -c -o "$dir/maillog" ../../scenarios/internal/maillog
+go test -vet=off -tags postfix -c -o "$dir/maillog" ../../harness/runner/internal/maillog
 (cd "$dir" && apt-get -qq -o APT::Sandbox::User=root download postfix sasl2-bin libsasl2-modules libsasl2-modules-db)
 for package in "$dir"/*.deb; do dpkg -x "$package" "$dir"; done
 POSTFIX_VERSION=$(dpkg -f "$dir"/postfix_*.deb Version)
@@ -80,6 +80,6 @@ touch "$dir/log"                         # a test opens it before Postfix has lo
 unshare --net --pid --kill-child bash -ec '
   ip link set lo up
   "$0/usr/lib/postfix/sbin/master" -c "$0/conf" -w
-  (cd ../../scenarios/internal/maillog && POSTFIX_LOG=$0/log "$0/maillog" -test.v -test.run ^TestPostfix -test.timeout 5m)
+  (cd ../../harness/runner/internal/maillog && POSTFIX_LOG=$0/log "$0/maillog" -test.v -test.run ^TestPostfix -test.timeout 5m)
   "$0/test" -test.v -test.run ^TestPostfix -rapid.checks=5000 -rapid.nofailfile "$@"' "$dir" "$@" ||
   { grep -m 5 -E 'fatal|panic' "$dir/log"; exit 1; }

@@ -20,7 +20,7 @@ type TopicTarget interface {
 	PublishMalformed(ctx context.Context, m amqp091.Publishing) error
 }
 
-// BookingEvent and MailEvent return what a service writes.
+// BookingEvent returns what a service writes.
 func BookingEvent() map[string]any {
 	return map[string]any{
 		"event_id": "0198c5a2-7c1e-7000-8000-000000000000", "event_type": "BookingConfirmed", "occurred_at": time.Now(),
@@ -29,6 +29,7 @@ func BookingEvent() map[string]any {
 	}
 }
 
+// MailEvent returns a valid event of the topic on which the mail service reports.
 func MailEvent() map[string]any {
 	e := BookingEvent()
 	e["event_type"], e["schema"] = "EmailSent", 1

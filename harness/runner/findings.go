@@ -14,11 +14,13 @@ import (
 	"mailproof/harness/verify"
 )
 
-// Parameters of the history that only this package reads.
+// Parameters of the history that only this package and the scenarios' checks read.
 const (
-	paramTitle    = "title"
-	paramVariant  = "cell" // the variant's name, where that is not the policy
-	ParamWaiting  = "marketing-waiting"
+	paramTitle   = "title"
+	paramVariant = "cell" // the variant's name, where that is not the policy
+	// ParamWaiting holds [Scenario.MarketingWaiting].
+	ParamWaiting = "marketing-waiting"
+	// ParamP95Limit holds the limit for the p95 of all tickets.
 	ParamP95Limit = "p95-limit"
 )
 
@@ -90,6 +92,7 @@ func (o *Findings) WithVerdicts(e *verify.Evidence) []verify.Finding {
 	return all
 }
 
+// Measure adds a figure for the report.
 func (o *Findings) Measure(name string, value float64, unit, note string) {
 	o.Measured = append(o.Measured, summary.Measurement{Name: name, Value: value, Unit: unit, Note: note})
 }

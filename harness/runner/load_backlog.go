@@ -12,6 +12,7 @@ import (
 )
 
 const (
+	// FaultBacklog names the fault that asks for urgent emails behind a backlog.
 	FaultBacklog = "urgent-behind-backlog"
 	// backlogEmails are asked for by so many callers at once. Half of the urgent ones come by Kafka.
 	backlogEmails, backlogCallers = 70, 10

@@ -80,6 +80,7 @@ type Clients struct {
 	gaveUp    atomic.Pointer[overdue.Error] // of the first customer whose confirmation was never acknowledged
 }
 
+// NewClients returns clients of t that pass each operation to record.
 func NewClients(t targets.Target, clock func() int64, record func(evidence.Record)) *Clients {
 	customer := Client{clock: clock, record: record, Calls: maxCalls, timeout: CallTimeout}
 	return &Clients{Client: customer, target: t, driver: &loadgen.Driver{Clock: clock}}
@@ -186,6 +187,7 @@ func (c *Clients) request(ctx context.Context, o *evidence.Op) {
 // isRequest reports a deed of the customer, and not one on the topic.
 func (d Deed) isRequest() bool { return d == Confirm || d == Cancel || d == Reopen || d == Ask }
 
+// Step makes one step of a customer, and records it.
 func (c *Clients) Step(ctx context.Context, b Booking, do Deed, generation int) error {
 	return c.stepWith(ctx, c.request, b, do, generation)
 }

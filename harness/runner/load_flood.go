@@ -13,6 +13,7 @@ import (
 )
 
 const (
+	// FaultFlood is the name of a [Flooding].
 	FaultFlood = "flood"
 	// FloodMails is the size of the combined test's campaign. In AC6, this many emails must wait whenever tickets are measured.
 	FloodMails = 50_000
@@ -30,7 +31,8 @@ const (
 	// slowSends of each lane may have connections beside these.
 	slowSends         = 4
 	marketingPrefetch = 10
-	MarketingRate     = 50
+	// MarketingRate is the system's limit for marketing emails, per second.
+	MarketingRate = 50
 	// usualHandOver is how long marketing is expected to be sent before all of it is accepted. On a
 	// slower machine, up to moreCalls make up for what was sent meanwhile.
 	usualHandOver = 40 * time.Second
@@ -76,6 +78,7 @@ type Flooding struct {
 
 var _ faults.Background = (*Flooding)(nil)
 
+// NewFlooding returns a campaign of so many emails.
 func NewFlooding(env *Env, emails int, beside time.Duration) *Flooding {
 	return &Flooding{Marketing: NewMarketing(env, "flood", "reader", emails), Task: faults.NewTask(), beside: beside}
 }

@@ -65,6 +65,7 @@ func NewMarketing(env *Env, id, prefix string, n int) *Marketing {
 	return m
 }
 
+// CheckTarget returns an error if the target takes no campaigns.
 func (m *Marketing) CheckTarget() error {
 	if m.Campaigner == nil {
 		return errors.New("the target takes no campaigns")
@@ -137,11 +138,13 @@ func (m *Marketing) readDepths(ctx context.Context) {
 	})
 }
 
+// DoneReading stops recording the depths of the queues.
 func (m *Marketing) DoneReading() {
 	m.stopReading()
 	m.reading.Wait()
 }
 
+// Add adds a recipient to the campaign.
 func (m *Marketing) Add(to string) {
 	m.Recipients = append(m.Recipients, to)
 	m.keys = append(m.keys, m.Campaigner.CampaignKey(m.ID, to))

@@ -14,6 +14,7 @@ import (
 )
 
 const (
+	// FaultUnsubscribe names the fault in which readers of a campaign unsubscribe.
 	FaultUnsubscribe = "readers-unsubscribe"
 	// linkReaders use their link: two of three unsubscribe, and the others only open it.
 	linkReaders = 9

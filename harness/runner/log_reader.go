@@ -19,7 +19,8 @@ const (
 	// These files of a variant's folder have the reader's input and its output. The log begins in the rotated file.
 	maillogFile        = "postfix.log"
 	rotatedMaillogFile = maillogFile + ".1"
-	ReaderOutputFile   = "log-reader.log"
+	// ReaderOutputFile holds what the log reader prints.
+	ReaderOutputFile = "log-reader.log"
 
 	feedEvery = 100 * time.Millisecond
 	// The log is rotated once, when it has grown so many times. That is after 8 s or more of traffic.

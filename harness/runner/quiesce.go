@@ -20,6 +20,7 @@ const (
 )
 
 const (
+	// PollEvery is the period at which the system is asked what is pending.
 	PollEvery = 250 * time.Millisecond
 	// IdlePolls in a row must find nothing pending: a message on its way from
 	// one hop to the next may be in neither for an instant.

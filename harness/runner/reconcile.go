@@ -17,6 +17,7 @@ import (
 )
 
 const (
+	// PhaseReconcile is the phase in which the log reader settles the UNKNOWN emails.
 	PhaseReconcile   = "reconcile"
 	reconcileTimeout = 3 * time.Minute
 )

@@ -327,6 +327,7 @@ func (r *Runner) name(x *variantRun, began int64, result summary.Scenario) summa
 	return result
 }
 
+// Seconds converts nanoseconds, and rounds to a millisecond.
 func Seconds(ns int64) float64 { return time.Duration(ns).Round(time.Millisecond).Seconds() }
 
 func harnessError(err error) verify.Finding {

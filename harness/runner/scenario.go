@@ -26,7 +26,7 @@ type Scenario struct {
 	// at-most-once is excused in addition.
 	Undelivered func(v Variant, p Plan) int
 	// Checks names everything that must hold: checkers of package verify, and those of
-	// [scenarioChecks].
+	// the runner's [CheckTable].
 	Checks []string
 	System System
 	Load   Load
@@ -206,15 +206,23 @@ type Load struct {
 	UntilFaultsEnd bool
 }
 
-// The variants that scenarios choose from; each is a row of the guarantee's table
-// (verify.Guarantee).
+// Idempotent is SMTP with a server that keeps one copy per key. Like each variant below, it is a row of the
+// guarantee's table (verify.Guarantee).
 func Idempotent() Variant { return Variant{Policy: "idempotent", Deduplicating: true} }
+
+// AtMostOnce is SMTP with the policy at-most-once.
 func AtMostOnce() Variant { return Variant{Policy: "at-most-once"} }
+
+// IdempotentHTTP is [Idempotent] with a mail API.
 func IdempotentHTTP() Variant {
 	return Variant{Policy: "idempotent", Deduplicating: true, HTTP: true}
 }
+
+// AtMostOnceHTTP is [AtMostOnce] with a mail API.
 func AtMostOnceHTTP() Variant { return Variant{Policy: "at-most-once", HTTP: true} }
-func AtLeastOnce() Variant    { return Variant{Policy: "at-least-once"} }
+
+// AtLeastOnce is SMTP with the policy at-least-once.
+func AtLeastOnce() Variant { return Variant{Policy: "at-least-once"} }
 
 // DefaultPolicies is SMTP with at-least-once for tickets and at-most-once for marketing.
 func DefaultPolicies() Variant { return Variant{Policy: "at-least-once", defaultPolicies: true} }

@@ -25,6 +25,7 @@ const (
 	FaultCustomersCancel     = "customers-cancel"
 )
 
+// TicketFaults names the faults that can wait for the send of a ticket.
 func TicketFaults() []string {
 	return []string{FaultReplyLost, FaultKilledAfterStoring, FaultKilledBeforeStoring, FaultCustomersCancel}
 }

@@ -110,6 +110,7 @@ func (s Schedule) has(fault string) bool {
 	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Name == fault })
 }
 
+// FloodKills names the faults that kill a mail service beside a campaign.
 func FloodKills() []string {
 	return []string{"mail-service-killed", FaultKilledAfterStoring, FaultKilledBeforeStoring}
 }

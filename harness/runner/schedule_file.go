@@ -34,6 +34,7 @@ func LoadSchedule(name string) (Schedule, error) {
 	return ParseSchedule(name, body)
 }
 
+// ParseSchedule is [LoadSchedule] for a file that has been read. name is for its errors.
 func ParseSchedule(name string, body []byte) (s Schedule, err error) {
 	if err = s.decode(body); err == nil {
 		err = s.problem()
@@ -120,6 +121,7 @@ func wrongType(field string, e *json.UnmarshalTypeError) error {
 // ScheduleFile is the name of a schedule beside its evidence.
 const ScheduleFile = "schedule.json"
 
+// SaveSchedule writes the drawn schedule, if there is one, to [ScheduleFile] in dir.
 func (s Scenario) SaveSchedule(dir string) error {
 	if s.Schedule == nil {
 		return nil

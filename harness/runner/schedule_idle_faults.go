@@ -102,6 +102,7 @@ func IsUnfinished(state string) bool {
 	return state == "" || state == "pending" || state == "sending" || state == "failed"
 }
 
+// FirstAcknowledged returns the first acknowledged operation that asked for the email, or nil.
 func FirstAcknowledged(m *verify.Mail) *evidence.Op {
 	for _, o := range m.Ops {
 		if (o.Name == "confirm" || o.Name == "reopen" || o.Name == "campaign" || o.Name == evidence.OpNotify) && o.Outcome == evidence.OpOK {

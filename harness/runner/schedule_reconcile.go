@@ -70,4 +70,5 @@ func (s Schedule) AddReconciliation(scenario *Scenario) {
 	}
 }
 
+// FaultReports names the fault in which the provider reports on emails.
 const FaultReports = "reports-arrive"

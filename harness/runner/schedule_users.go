@@ -84,7 +84,7 @@ func (u users) ExpiringCampaign(ctx context.Context, id string) (faults.Witness,
 }
 
 const (
-	// Without a full flood, each mail service may send SlowMarketing emails a second. So a small
+	// SlowMarketing is how many emails a second each mail service may send without a full flood. So a small
 	// campaign lasts as long as the faults.
 	SlowMarketing = 10
 	// SlowWorkers send them. The rate limit saves up one email for each.

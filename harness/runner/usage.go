@@ -40,6 +40,7 @@ func (m *usageMeter) end() {
 	}
 }
 
+// CPUPercent returns what the processes whose names begin with prefix used together, in percent of a core.
 func CPUPercent(usage map[string]evidence.Usage, prefix string) float64 {
 	var cpu, wall float64
 	for name, u := range usage {
@@ -55,6 +56,8 @@ func CPUPercent(usage map[string]evidence.Usage, prefix string) float64 {
 }
 
 const (
+	// MailService begins the names of the processes that send.
 	MailService = "notifyd"
-	IdleCPU     = MailService + " CPU, idle"
+	// IdleCPU names the measurement of their CPU while they are idle.
+	IdleCPU = MailService + " CPU, idle"
 )

@@ -59,6 +59,7 @@ func (c *variantInfra) serveLog(cfg *targets.PipelineConfig, control string) err
 	return err
 }
 
+// CallAPI sends a JSON request to the fake mail API, and decodes the response.
 func CallAPI(method, url string, body, into any) error {
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	header := http.Header{"Authorization": {"Bearer re_harness"}, "User-Agent": {"mailproof"}}

@@ -3,7 +3,7 @@
 //
 // [Checkers] lists the checks. To add one, copy a file such as one_row_per_key.go, and
 // add the check to [Checkers]. Add a history that fails it to golden_test.go. A run
-// uses the check if its scenario names it: see everyEmail in scenarios/scenario.go.
+// uses the check if its scenario names it: see EveryEmail in harness/runner/scenario.go.
 //
 // Package verify knows only package evidence.
 package verify

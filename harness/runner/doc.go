@@ -1,0 +1,27 @@
+// Package runner runs the whole notification system while faults are injected, and evaluates the saved evidence.
+//
+// A [Scenario] is a value that says what is broken and what must hold. It runs once under each of its
+// policies: these are its variants. [Runner] takes each variant through the phases
+//
+//	start → baseline → faults → heal → quiesce → evaluate
+//
+// A variant that reads Postfix's log also has the phase reconcile, after heal. [Evaluator] finds the
+// verdict from the saved files alone. A [Schedule] describes load and faults as data, and becomes a scenario.
+//
+// The package knows no scenario. Package scenarios lists them, and supplies their checks as a [CheckTable].
+//
+//	scenario.go    what a scenario can say
+//	launcher.go    starts the system, and gives the faults an [Env]
+//	phases.go      the phases
+//	evaluate.go    the verdict
+//	schedule*.go   the file format, and the system, faults and checks that a schedule gets
+//	load_*.go      customers, campaigns and requests
+//
+// The package guarantees: one seed rebuilds workload and faults; every fault is removed,
+// also after a panic; evidence is on disk before it is evaluated; a run that did
+// not test anything (no traffic, a fault without a witness) never passes.
+//
+// The seed does not replay the schedule of goroutines and processes, only what the harness does and when.
+//
+// It must not import system/: it knows the system under test only through package targets.
+package runner
