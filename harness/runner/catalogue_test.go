@@ -25,6 +25,8 @@ import (
 
 // The tests of this file hold the catalogue's scenarios to rules that only this package knows.
 
+func init() { runner.ScenarioChecks = scenarios.Checks }
+
 func fromCatalogue(t *testing.T, name string) runner.Scenario {
 	t.Helper()
 	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{}), []string{name})

@@ -24,6 +24,9 @@ var (
 	VariablesOf = variablesOf
 )
 
+// ScenarioChecks is set there, for the tests inside the package.
+var ScenarioChecks CheckTable
+
 func (s Schedule) Checks() []string                           { return s.checks() }
 func (s Schedule) MemoryProblem(free freememory.Amount) error { return s.memoryProblem(free) }
 func (s System) HasShortTimers() bool                         { return s.shortTimers }

@@ -12,6 +12,8 @@ import (
 	"mailproof/harness/verify"
 )
 
+func withScenarioChecks(r *Runner) { r.Checks = ScenarioChecks }
+
 // withSteps is a sequence of steps that take so long. Its Bookings alone would last for 10 s.
 func withSteps(launcher *fakeLauncher, lengths ...time.Duration) Scenario {
 	s := small()
@@ -32,7 +34,7 @@ func withSteps(launcher *fakeLauncher, lengths ...time.Duration) Scenario {
 
 func TestEachStepOfASequenceHasItsOwnTimeoutAndCustomers(t *testing.T) {
 	launcher := &fakeLauncher{settle: 100 * time.Millisecond}
-	sum, _ := inBubble(t, launcher, withSteps(launcher, 25*time.Second, 25*time.Second, 25*time.Second), nil)
+	sum, _ := inBubble(t, launcher, withSteps(launcher, 25*time.Second, 25*time.Second, 25*time.Second), withScenarioChecks)
 	require.Equal(t, verify.Pass, sum.Verdict, "%v", only(t, sum).Findings)
 	require.InDelta(t, 150, only(t, sum).Counts.Confirmed, 40, "the load ends with the last step")
 }
@@ -58,7 +60,7 @@ func TestAStepThatTimesOutIsInvalidUnlessTheSystemFailsToo(t *testing.T) {
 		"a duplicate":      {&fakeLauncher{settle: time.Second, adjust: func(f *fakeTarget) { f.twice = true }}, verify.Fail},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sum, dir := inBubble(t, c.launcher, withSteps(c.launcher, time.Second, time.Hour, time.Second), nil)
+			sum, dir := inBubble(t, c.launcher, withSteps(c.launcher, time.Second, time.Hour, time.Second), withScenarioChecks)
 			require.Equal(t, c.want, sum.Verdict, "%v", only(t, sum).Findings)
 			h := loadVariant(t, dir)
 			for _, f := range h.Faults {
