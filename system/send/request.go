@@ -94,10 +94,11 @@ func (e Email) request() (contract.Request, error) {
 	for _, file := range e.Attachments {
 		r.Attachments = append(r.Attachments, contract.Attachment(file))
 	}
-	var err error
-	if r.Data, err = fieldsOf(e.Data); err != nil {
+	fields, err := fieldsOf(e.Data)
+	if err != nil {
 		return r, fmt.Errorf("data: %w", err)
 	}
+	r.Data = fields
 	return r, r.Validate()
 }
 
