@@ -204,7 +204,7 @@ func runEach(t *testing.T, s *Store, r explained) {
 	must(s.rows(ctx, sqlLeaseOver, r.sending, s.cfg.Lease, s.resendable))(t)
 	// Asked inside a transaction of the service's own.
 	key := "ticket:1"
-	must(s.rows(ctx, sqlSendAgainLock, key))(t)
+	must(s.lockFirstSending(ctx, key))(t)
 	explainOnly(t, s, sqlDelayCopy, uuid.New(), time.Minute, nil)
 	explainOnly(t, s, sqlSendAgainCheck, key)
 	explainOnly(t, s, sqlSendAgain, key, uuid.New(), 3, false)

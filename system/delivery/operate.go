@@ -127,8 +127,11 @@ func (e *SendAgainRefused) Error() string {
 }
 
 var (
-	// sqlSendAgainLock orders a send-again and a cancellation, which locks the same row first.
-	// Either the send-again sees the cancellation, or the cancellation sees the new row.
+	// sqlSendAgainKey writes a request's key unchanged, so that a cancellation from an older snapshot, which cannot see
+	// the copy, gets a serialization failure.
+	sqlSendAgainKey = `-- send_again_key
+UPDATE notification_requests SET cancelled_at = cancelled_at WHERE dedupe_key = $1`
+
 	sqlSendAgainLock = `-- send_again_lock
 SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1 FOR UPDATE`
 
@@ -202,12 +205,21 @@ func (s *Store) Sendings(ctx context.Context, key string) ([]Row, error) {
 	return rows, nil
 }
 
+// lockFirstSending orders a send-again and a cancellation, which locks a request's key or a ticket's row.
+// Either the send-again sees the cancellation, or the cancellation sees the new row.
+func (s *Store) lockFirstSending(ctx context.Context, key string) ([]Row, error) {
+	if _, err := s.db.Exec(ctx, sqlSendAgainKey, key); err != nil {
+		return nil, err
+	}
+	return s.rows(ctx, sqlSendAgainLock, key)
+}
+
 func (s *Store) sendAgain(ctx context.Context, key string, note bool) (Row, error) {
 	fail := func(err error) (Row, error) { return Row{}, fmt.Errorf("send %s again: %w", key, err) }
 	if _, ok := s.db.(pgx.Tx); !ok {
 		return fail(errors.New("not in a transaction"))
 	}
-	found, err := s.rows(ctx, sqlSendAgainLock, key)
+	found, err := s.lockFirstSending(ctx, key)
 	if err != nil {
 		return fail(err)
 	}

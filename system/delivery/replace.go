@@ -25,7 +25,7 @@ RETURNING ` + columns
 func (s *Store) Replace(ctx context.Context, failed Row) (Row, error) {
 	fail := func(err error) (Row, error) { return Row{}, fmt.Errorf("replace %s: %w", failed.DedupeKey, err) }
 	first, _, _ := strings.Cut(failed.DedupeKey, resendMark)
-	if _, err := s.rows(ctx, sqlSendAgainLock, first); err != nil {
+	if _, err := s.lockFirstSending(ctx, first); err != nil {
 		return fail(err)
 	}
 	all, err := s.Sendings(ctx, first)

@@ -21,6 +21,7 @@ import (
 	deliverytables "mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/retention"
 	"mailproof/system/send"
+	"mailproof/system/sending/dlq"
 )
 
 // reset is the email that [shop.request] asks for.
@@ -310,6 +311,35 @@ func TestSendCancelsDuringAnAttempt(t *testing.T) {
 		s.commit(s.cancelIn(s.begin(), c.key, c.outcome))
 	}
 	s.awaitAlerts("mail-unknown", "request:lost", 1)
+}
+
+// A cancellation locks no EXPIRED row, so only the key can order it and an operator's copy.
+func TestSendCancelsOrMeetsAnOperatorsCopy(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, map[string]string{"TEMPLATES": resetTemplate(t)})
+	s.send(reset("ann"), reset("bob"))
+	s.exec(`UPDATE notifications SET status = 'EXPIRED'`)
+	s.operate(func(ctx context.Context, o Operator) {
+		sendAgain := func(key string) error {
+			_, err := o.Dead().SendAgain(ctx, dlq.Request{Key: key, Actor: "anna", Why: "a test"})
+			return err
+		}
+
+		oldSnapshot := begin(t, s.db, pgx.RepeatableRead)
+		require.NoError(t, sendAgain("request:ann"))
+		_, err := send.Cancel(ctx, oldSnapshot, "ann")
+		requireSerializationFailure(t, err)
+
+		open := s.cancelIn(s.begin(), "bob", send.Cancelled)
+		copied := make(chan error, 1)
+		go func() { copied <- sendAgain("request:bob") }()
+		s.eventually("send-again waits or has ended", func() bool {
+			const isBlocking = `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE $1 = ANY(pg_blocking_pids(pid)))`
+			return len(copied) > 0 || one[bool](s, isBlocking, open.Conn().PgConn().PID())
+		})
+		s.commit(open)
+		require.ErrorContains(t, <-copied, "it is cancelled")
+	})
 }
 
 // The snapshot shows a waiting email, which was sent since.
