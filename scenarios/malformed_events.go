@@ -26,7 +26,9 @@ func malformedEvents() runner.Scenario {
 		FaultNames: []string{"malformed-events"},
 		Faults: func(env *runner.Env) []faults.Fault {
 			target, r := env.Target.(runner.TopicTarget), env.Rand("malformed")
-			events, mailEvents, messages := runner.MalformedRecords(r, runner.BookingEvent()), runner.MalformedRecords(r, runner.MailEvent()), runner.MalformedMessages(r)
+			events := runner.MalformedRecords(r, runner.BookingEvent())
+			mailEvents := runner.MalformedRecords(r, runner.MailEvent())
+			messages := runner.MalformedMessages(r)
 			return []faults.Fault{faults.NewInputs("malformed-events", 50*time.Millisecond, 4*malformedCount, func(ctx context.Context, n int) (string, error) {
 				switch i := n / 4; n % 4 {
 				case 0:

@@ -27,7 +27,8 @@ const (
 // of its provider. Tickets need a third of what the limit allows, and marketing wants more than all of it.
 func providerLimits() []runner.Scenario {
 	full := underProviderLimit("", "Amazon SES accepts 14 emails a second, and 50,000 marketing emails wait", faults.ProviderRate, runner.FloodMails+limitedCampaign)
-	full.Checks, full.MarketingWaiting = append(full.Checks, "backlog-present"), runner.FloodMails
+	full.Checks = append(full.Checks, "backlog-present")
+	full.MarketingWaiting = runner.FloodMails
 	full.Expect, full.Alone = 100*time.Second, true
 
 	short := underProviderLimit("-short", "Amazon SES accepts 14 emails a second, and 2,000 marketing emails wait", faults.ProviderRate, limitedCampaign)

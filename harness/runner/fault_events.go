@@ -114,8 +114,12 @@ func MalformedMessages(r *rand.Rand) []amqp091.Publishing {
 
 // ConfirmLate confirms a booking two days late: its email may not be sent any more (A2-13).
 func (env *Env) ConfirmLate(ctx context.Context, n int) (string, error) {
-	id, event, topic := fmt.Sprint("old-", n), BookingEvent(), env.Target.(TopicTarget)
-	event["event_id"], event["booking_id"], event["dedupe_key"] = id, id, env.Target.Key(id, 1)
+	id := fmt.Sprint("old-", n)
+	topic := env.Target.(TopicTarget)
+	event := BookingEvent()
+	event["event_id"] = id
+	event["booking_id"] = id
+	event["dedupe_key"] = env.Target.Key(id, 1)
 	event["occurred_at"] = time.Now().Add(-48 * time.Hour)
 	if err := env.Target.(Repeater).Book(ctx, id, "old@customers.test"); err != nil {
 		return "", err

@@ -200,7 +200,8 @@ const LateReply = 1500 * time.Millisecond
 
 // DrawChanges draws what a customer changes after the confirmation.
 func DrawChanges(r *rand.Rand) (overtaken bool, then []Step) {
-	cancel, soon := Step{After: DrawEarly(r, 3*time.Second), Do: Cancel}, DrawEarly(r, time.Second)
+	cancel := Step{After: DrawEarly(r, 3*time.Second), Do: Cancel}
+	soon := DrawEarly(r, time.Second)
 	switch r.IntN(10) {
 	case 0:
 		// The customer cancels late, so only the tombstone of the early cancellation can stop the email.

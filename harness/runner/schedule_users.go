@@ -27,7 +27,8 @@ func (u users) Book(ctx context.Context, id string, n int, domain string) {
 }
 
 func (u users) MalformedEvents(id string) (int, func(context.Context, int) error) {
-	topic, records := u.Target.(TopicTarget), MalformedRecords(u.Rand(id), BookingEvent())
+	topic := u.Target.(TopicTarget)
+	records := MalformedRecords(u.Rand(id), BookingEvent())
 	return len(records), func(ctx context.Context, n int) error {
 		return topic.ProduceRecord(ctx, topic.Topic(), fmt.Sprint(n), records[n])
 	}
@@ -35,7 +36,8 @@ func (u users) MalformedEvents(id string) (int, func(context.Context, int) error
 
 func (u users) MalformedMessages(id string) (int, func(context.Context, int) error) {
 	target, r := u.Target.(TopicTarget), u.Rand(id)
-	messages, events := MalformedMessages(r), MalformedRecords(r, MailEvent())
+	messages := MalformedMessages(r)
+	events := MalformedRecords(r, MailEvent())
 	return len(messages) + len(events), func(ctx context.Context, n int) error {
 		if n < len(messages) {
 			return target.PublishMalformed(ctx, messages[n])
