@@ -15,7 +15,8 @@ import (
 )
 
 var (
-	// ErrInvalid marks a value that is wrong whatever the templates are. The error's text names the field.
+	// ErrInvalid marks a value that cannot be stored as a request. The error's text names the field. Addresses and
+	// templates are checked by monolithd, after the commit.
 	ErrInvalid = errors.New("invalid request")
 	// ErrConflict marks a key that was used for an email with other values.
 	ErrConflict = errors.New("the key was used for another email")
