@@ -101,12 +101,15 @@ func wrongTemplates() []wrongTemplate {
 // with the emails that customers must get.
 func ChangeSettings(ctx context.Context, p *Person) {
 	all := wrongSettings()
+	// The run's own policies could be a second mistake, because Resend rules out at-least-once.
+	defaultPolicies := "POLICY= "
 	if p.pipeline() {
 		all = append(all, wrongPipelineSettings()...)
+		defaultPolicies = "TICKET_POLICY= MARKETING_POLICY= "
 	}
 	for _, wrong := range all {
 		settings := map[string]string{}
-		for one := range strings.FieldsSeq(wrong.set) {
+		for one := range strings.FieldsSeq(defaultPolicies + wrong.set) {
 			name, value, _ := strings.Cut(one, "=")
 			settings[name] = value
 		}
