@@ -30,6 +30,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	b := eventsBench(t, AtLeastOnce)
 	fillForExplain(t, b, rows)
 	fillRequests(b, rows)
+	indexUnchecked(t, b)
 	tx := b.begin()
 	e := explaintest.New(t, tx, "delivery", rows)
 	plain := &Store{db: e, cfg: testConfig(AtLeastOnce), resendable: b.resendable}
@@ -47,6 +48,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 
 	runEach(t, plain, r)
 	runRequests(t, plain)
+	runAdmission(t, plain, r)
 	for _, name := range statementNames(t) {
 		require.True(t, e.Statements()[name], "statement %q was not explained", name)
 	}
@@ -208,6 +210,27 @@ func runEach(t *testing.T, s *Store, r explained) {
 	explainOnly(t, s, sqlDelayCopy, uuid.New(), time.Minute, nil)
 	explainOnly(t, s, sqlSendAgainCheck, key)
 	explainOnly(t, s, sqlSendAgain, key, uuid.New(), 3, false)
+}
+
+// indexUnchecked builds monolithd's index, because only monolithd looks for unchecked rows.
+func indexUnchecked(t *testing.T, b bench) {
+	t.Helper()
+	migration, err := os.ReadFile("../monolith/migrations/00003_unchecked.sql")
+	require.NoError(t, err)
+	index := regexp.MustCompile(`(?m)^CREATE INDEX .*`).Find(migration)
+	require.NotNil(t, index)
+	b.exec(string(index))
+}
+
+// runAdmission runs the statements of package send, and of monolithd's check of its rows.
+func runAdmission(t *testing.T, s *Store, r explained) {
+	t.Helper()
+	ctx := t.Context()
+	require.NoError(t, s.HoldRequest(ctx, "held"))
+	require.NoError(t, s.Wake(ctx))
+	must(s.Unchecked(ctx, uuid.Nil, batch))(t)
+	must(s.Admit(ctx, []uuid.UUID{r.pending}))(t)
+	must(s.Refuse(ctx, map[uuid.UUID]Unfit{r.pending: {Reason: "no such template"}}))(t)
 }
 
 // explainOnly looks at a statement whose answer is not a row of the store.

@@ -6,6 +6,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -172,6 +173,7 @@ func runRequests(t *testing.T, s *Store) {
 	explainOnly(t, s, sqlFreeKey, []string{"request:4"})
 	explainOnly(t, s, sqlLockCancelled, `{"5": 1, "6": 1}`)
 	explainOnly(t, s, sqlAttachments, "request:1")
+	explainOnly(t, s, sqlAttachmentsSize, "request:1", uuid.New())
 }
 
 func fillRequests(b bench, rows int) {

@@ -25,7 +25,7 @@ const (
 )
 
 const sqlWake = `-- wake
-NOTIFY ` + WakeChannel
+SELECT pg_notify('` + WakeChannel + `', '')`
 
 const sqlUnchecked = `-- unchecked
 SELECT ` + columns + ` FROM notifications n WHERE ` + unchecked + ` AND n.id > $1 ORDER BY n.id LIMIT $2`
