@@ -25,7 +25,8 @@ func malformedEvents() runner.Scenario {
 		Load:       runner.Load{Baseline: 20, Bookings: 320, PerSecond: 45},
 		FaultNames: []string{"malformed-events"},
 		Faults: func(env *runner.Env) []faults.Fault {
-			target, r := env.Target.(runner.TopicTarget), env.Rand("malformed")
+			target := env.Target.(runner.TopicTarget)
+			r := env.Rand("malformed")
 			events := runner.MalformedRecords(r, runner.BookingEvent())
 			mailEvents := runner.MalformedRecords(r, runner.MailEvent())
 			messages := runner.MalformedMessages(r)

@@ -35,7 +35,8 @@ func (u users) MalformedEvents(id string) (int, func(context.Context, int) error
 }
 
 func (u users) MalformedMessages(id string) (int, func(context.Context, int) error) {
-	target, r := u.Target.(TopicTarget), u.Rand(id)
+	target := u.Target.(TopicTarget)
+	r := u.Rand(id)
 	messages := MalformedMessages(r)
 	events := MalformedRecords(r, MailEvent())
 	return len(messages) + len(events), func(ctx context.Context, n int) error {
