@@ -65,6 +65,7 @@ type variantRun struct {
 	mu      sync.Mutex // guards what the status shows
 	phase   string
 	pending map[string]string
+	still   time.Duration
 }
 
 // run takes the variant through its phases, saves the evidence, and evaluates it.
@@ -269,7 +270,7 @@ func (x *variantRun) phases(ctx context.Context) error {
 		{"faults", x.injectFaults},
 		{"heal", x.removeFaults},
 		{PhaseReconcile, x.reconcile},
-		{"quiesce", x.quiesce},
+		{PhaseQuiesce, x.quiesce},
 	} {
 		if p.name == PhaseReconcile && x.env.reader == nil {
 			continue
@@ -286,6 +287,7 @@ func (x *variantRun) enter(phase string) {
 	t := x.clock()
 	x.mu.Lock()
 	x.phase, x.pending = phase, nil
+	x.still = 0
 	x.mu.Unlock()
 	x.record(evidence.Record{T: t, Kind: evidence.KindPhase, Phase: &evidence.Phase{Name: phase}})
 }
@@ -552,6 +554,7 @@ func (x *variantRun) status() Status {
 		Bookings:  len(x.plan.Baseline) + len(x.plan.DuringFaults),
 		Confirmed: int(x.clients.confirmed.Load()),
 		Pending:   x.pending,
+		Still:     x.still,
 	}
 	if x.env.Stored != nil {
 		s.Stored = x.env.Stored()

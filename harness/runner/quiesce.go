@@ -11,6 +11,9 @@ import (
 	"mailproof/internal/sleep"
 )
 
+// PhaseQuiesce is the last phase: all faults are removed, and the system finishes its work.
+const PhaseQuiesce = "quiesce"
+
 type waitState string
 
 const (
@@ -68,6 +71,7 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 			empty = 0
 		}
 		r.still = time.Duration(now - moved)
+		x.showStill(r.still)
 		isStalled := x.runner.EndStalled && r.still >= x.stallAfter()+x.scenario.System.SweepGrace+x.scenario.relayWait
 		over := time.Duration(now-start) >= bound || isStalled
 		switch {
@@ -157,6 +161,12 @@ func (x *variantRun) showPending(pending map[string]string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.pending = pending
+}
+
+func (x *variantRun) showStill(still time.Duration) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.still = still
 }
 
 func firstKeys(m map[string]string, n int) []string {

@@ -72,6 +72,7 @@ type Status struct {
 	Bookings, Confirmed     int // to be made, acknowledged
 	Stored                  int
 	Pending                 map[string]string // email → what it waits for
+	Still                   time.Duration     // for how long the pending emails have shown no sign of life
 	Fault                   string            // a fault in progress
 	Injected, Injections    int
 }

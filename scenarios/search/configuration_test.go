@@ -97,7 +97,7 @@ func TestEachGroupGetsEveryNumberOfAttemptsThatItsFaultsAllow(t *testing.T) {
 func TestShrinkingKeepsOnlyTheConfigurationThatMatters(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	search := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
+	search := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 		_, err := s.Scenario("schedule")
 		if slices.Contains(s.Settings, "stated-rate") && len(s.Faults) > 0 {
 			return lost, err

@@ -18,14 +18,9 @@ var errFound = errors.New("a schedule fails")
 // until draws schedules and runs them side by side, until one ends with an error or the time is over. draw
 // gets their number from 1, and returns what runs the schedule, or nil to leave it out.
 func until(ctx context.Context, end time.Time, parallel int, draw func(n int) func(context.Context) error) error {
-	return while(ctx, func(int) bool { return time.Now().Before(end) }, parallel, draw)
-}
-
-// while is [until] for as long as more wants the schedule of that number.
-func while(ctx context.Context, more func(n int) bool, parallel int, draw func(n int) func(context.Context) error) error {
 	running, ctx := errgroup.WithContext(ctx)
 	running.SetLimit(max(parallel, 1))
-	for n := 1; more(n) && ctx.Err() == nil; n++ {
+	for n := 1; time.Now().Before(end) && ctx.Err() == nil; n++ {
 		if run := draw(n); run != nil {
 			running.Go(func() error { return run(ctx) })
 		}

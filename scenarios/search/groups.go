@@ -2,6 +2,7 @@ package search
 
 import (
 	"cmp"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -78,7 +79,7 @@ func groupOrder(seed uint64) []int {
 }
 
 // everyGroup draws the first schedules, from the seed alone, and adds further ones. It sorts the longest to the front, so that none runs on when the others have
-// ended, and one that runs alone to the end.
+// ended. Before them comes the one that runs alone, so that they can start while its reminders wait for Kafka's relay.
 func (p *Plan) everyGroup(further ...runner.Schedule) []runner.Schedule {
 	earlier := p.Planned
 	p.Planned = Coverage{} // or the nests would leave out what an earlier search has tried
@@ -90,7 +91,7 @@ func (p *Plan) everyGroup(further ...runner.Schedule) []runner.Schedule {
 	all = append(all, further...)
 	length := func(s runner.Schedule) time.Duration {
 		if mustRunAlone(s) {
-			return 0
+			return math.MaxInt64
 		}
 		return max(faultsEnd(s), nestsLast(s))
 	}

@@ -23,7 +23,7 @@ func searchWith(t *testing.T, s *Search, each, length time.Duration) (ran []runn
 		var mu sync.Mutex
 		s.Dir = t.TempDir()
 		s.Coverage = full() // as after many searches
-		s.execute = func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
+		s.execute = func(_ context.Context, schedule runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 			_, err := schedule.Scenario("schedule")
 			result := summary.Scenario{Verdict: verify.Pass}
 			for _, f := range schedule.Faults {
@@ -50,7 +50,7 @@ func TestEveryGroupTriesEachFaultOnASlowMachineWithAnySeed(t *testing.T) {
 			require.Len(t, ran, len(groups))
 			require.Empty(t, s.Report().NotTried, "seed %d", seed)
 			require.Zero(t, s.progress.GroupsLeft)
-			require.True(t, mustRunAlone(ran[len(ran)-1]), "the others would wait for the one that stops the servers")
+			require.True(t, mustRunAlone(ran[0]), "later, it would have to wait until all others have ended")
 		}
 	}
 }
@@ -115,7 +115,7 @@ func TestOnlyAGroupThatNeedsTheSweeperHasIt(t *testing.T) {
 func TestShrinkingDropsThresholdsThatDoNotMatter(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 		if len(s.Timers) > 0 {
 			return lost, nil
 		}

@@ -48,7 +48,7 @@ func TestMonolithdTakesNoFaultFromThePipelineAndTheReportNamesEachTarget(t *test
 	t.Parallel()
 	s := &Search{Seed: 1, EveryGroup: true, AlsoMonolith: true}
 	ran := searchWith(t, s, time.Minute, 0)
-	require.True(t, mustRunAlone(ran[len(ran)-1]))
+	require.True(t, mustRunAlone(ran[0]))
 	report := s.Report()
 	require.Empty(t, report.NotTried)
 	require.Len(t, report.Runs, len(ran))
@@ -61,7 +61,7 @@ func TestMonolithdTakesNoFaultFromThePipelineAndTheReportNamesEachTarget(t *test
 func TestAFailureOnMonolithdIsShrunkAndSavedForMonolithd(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Seed: 1, EveryGroup: true, AlsoMonolith: true, Coverage: Coverage{}}
-	s.execute = func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
+	s.execute = func(_ context.Context, schedule runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 		_, err := schedule.Scenario("schedule")
 		if schedule.Monolith && hasFault(schedule, "killed-after-storing") {
 			return found(verify.Fail, "nothing-lost"), err

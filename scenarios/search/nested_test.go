@@ -46,7 +46,7 @@ func TestAPairCountsOnlyIfTheSignalCameInsideTheOuterFault(t *testing.T) {
 func TestShrinkingKeepsTheOnePairThatMatters(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 		if _, err := s.Scenario("smaller"); err != nil {
 			return summary.Scenario{}, err
 		}

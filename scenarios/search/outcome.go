@@ -12,8 +12,7 @@ import (
 type outcome int
 
 const (
-	runAbandoned outcome = iota // it did not start, or was cut short
-	runFailed                   // the system broke a promise
+	runFailed outcome = iota // the system broke a promise
 	runPassed
 	runIdle      // it proves nothing, because a fault met no email
 	runUndecided // it has no verdict for another reason

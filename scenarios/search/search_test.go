@@ -199,7 +199,7 @@ func TestShrinkingAimsTheFaultAtOneCustomer(t *testing.T) {
 	t.Parallel()
 	lost := found(verify.Fail, "nothing-lost")
 	lost.Findings[0].Key = "ticket:b2"
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, s runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 		if len(s.Faults) == 1 && s.Faults[0].Share == 0 && s.Faults[0].When == "" && s.Faults[0].After < s.Customers[0].At {
 			return lost, nil
 		}
@@ -245,7 +245,7 @@ func TestSearchFindsAScheduleAndMakesItSmaller(t *testing.T) {
 	var victim string
 	s := Search{
 		Dir: t.TempDir(), CoverageFile: t.TempDir() + "/coverage.json", Seed: 1, Parallel: 3, Coverage: Coverage{},
-		execute: func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
+		execute: func(_ context.Context, schedule runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 			killed := slices.ContainsFunc(schedule.Faults, func(f runner.Scheduled) bool { return f.Name == "mail-service-killed" })
 			if killed && victim == "" {
 				victim = schedule.Customers[len(schedule.Customers)/2].ID
@@ -293,7 +293,7 @@ func TestWhatIsUndecidedRunsAgainAlone(t *testing.T) {
 				runs := 0
 				s := Search{
 					Dir: t.TempDir(), CoverageFile: t.TempDir() + "/coverage.json", Coverage: Coverage{},
-					execute: func(context.Context, runner.Schedule, string) (summary.Scenario, error) {
+					execute: func(context.Context, runner.Schedule, string, func()) (summary.Scenario, error) {
 						time.Sleep(time.Minute)
 						if runs++; runs == 1 {
 							return c.first, nil
@@ -326,7 +326,7 @@ func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Coverage: Coverage{}}
 	s.CoverageFile = filepath.Join(s.Dir, "coverage.json")
-	s.execute = func(_ context.Context, _ runner.Schedule, dir string) (summary.Scenario, error) {
+	s.execute = func(_ context.Context, _ runner.Schedule, dir string, _ func()) (summary.Scenario, error) {
 		if time.Sleep(time.Minute); filepath.Base(dir) == "0002" {
 			return found(verify.Invalid, "on-time"), nil
 		}
@@ -352,7 +352,7 @@ func TestTheReportOfAFailedSearchHasItsChecksAndItsEvidence(t *testing.T) {
 	t.Parallel()
 	s := Search{Dir: t.TempDir(), Coverage: Coverage{}}
 	s.CoverageFile = filepath.Join(s.Dir, "coverage.json")
-	s.execute = func(context.Context, runner.Schedule, string) (summary.Scenario, error) {
+	s.execute = func(context.Context, runner.Schedule, string, func()) (summary.Scenario, error) {
 		result := found(verify.Fail, verify.NoCrash)
 		result.Dir = "variant"
 		return result, nil
@@ -370,7 +370,7 @@ func TestSchedulesStartApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, starts := time.Now(), make(chan time.Duration, 100)
 		s := Search{Dir: t.TempDir(), Coverage: Coverage{}, Parallel: 3, Apart: 4 * time.Second}
-		s.execute = func(context.Context, runner.Schedule, string) (summary.Scenario, error) {
+		s.execute = func(context.Context, runner.Schedule, string, func()) (summary.Scenario, error) {
 			starts <- time.Since(began)
 			time.Sleep(time.Minute)
 			return summary.Scenario{Verdict: verify.Pass}, nil
@@ -384,7 +384,7 @@ func TestSchedulesStartApart(t *testing.T) {
 func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 	t.Parallel()
 	flaky := 0
-	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
+	s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 		if len(schedule.Faults) == 0 {
 			if flaky++; flaky%3 != 0 {
 				return summary.Scenario{Verdict: verify.Pass}, nil
@@ -411,7 +411,7 @@ func TestASearchWhoseFaultsProvedNothingDoesNotPass(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := Search{
 				Dir: t.TempDir(), Coverage: Coverage{},
-				execute: func(_ context.Context, s runner.Schedule, _ string) (summary.Scenario, error) {
+				execute: func(_ context.Context, s runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 					if time.Sleep(time.Minute); len(s.Faults) == 0 {
 						return summary.Scenario{Verdict: verify.Pass}, nil
 					}
@@ -455,7 +455,7 @@ func TestTheScheduleThatFailsMostReliablyIsReported(t *testing.T) {
 		"neither fails again":       {faults: 0, failed: 2, runs: 4},
 	} {
 		smallerRuns := 0
-		s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule runner.Schedule, _ string) (summary.Scenario, error) {
+		s := Search{Dir: t.TempDir(), execute: func(_ context.Context, schedule runner.Schedule, _ string, _ func()) (summary.Scenario, error) {
 			fails := c.originalFails
 			if len(schedule.Faults) == 0 {
 				smallerRuns++

@@ -23,7 +23,7 @@ func (s *Search) Shrink(ctx context.Context, f *Found, limit time.Duration, say 
 			return candidates(&Found{Schedule: now.schedule, Result: now.result})
 		},
 		run: func(ctx context.Context, schedule runner.Schedule, dir string) (summary.Scenario, bool, error) {
-			result, err := s.execute(ctx, schedule, dir)
+			result, err := s.execute(ctx, schedule, dir, func() {})
 			if err != nil {
 				return result, false, err
 			}

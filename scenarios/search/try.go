@@ -13,7 +13,7 @@ import (
 // Try runs one schedule in dir, and returns nil if no check fails. Only if nothing else runs on the servers
 // does a system that is not idle in time fail too. A run that does not fail keeps no evidence.
 func (s *Search) Try(ctx context.Context, schedule runner.Schedule, dir string, alone bool) (*Found, error) {
-	result, err := s.execute(ctx, schedule, dir)
+	result, err := s.execute(ctx, schedule, dir, func() {})
 	if err != nil {
 		return nil, err
 	}

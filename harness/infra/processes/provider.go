@@ -32,8 +32,9 @@ import (
 
 const (
 	// startTimeout bounds a whole start: three RabbitMQ nodes take 10 to 30 s on
-	// two cores, and more while those are busy.
-	startTimeout = 3 * time.Minute
+	// two cores. Beside 40 busy programs for each core, Kafka needs more than 3 minutes.
+	// A server that ends while it starts is noticed at once.
+	startTimeout = 10 * time.Minute
 	// stopTimeout bounds the clean-up after a failed start.
 	stopTimeout = 20 * time.Second
 	// startAttempts limits the starts of a server: see withFreshPorts.

@@ -1,0 +1,113 @@
+package search
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/runner"
+	"mailproof/harness/summary"
+	"mailproof/harness/verify"
+)
+
+// timedRun is when one trial ran, counted from the start of the search.
+type timedRun struct {
+	folder     string
+	start, end time.Duration
+}
+
+func (r timedRun) overlaps(other timedRun) bool {
+	return r.folder != other.folder && r.start < other.end && other.start < r.end
+}
+
+// runGroups runs the groups, three at a time, and returns their runs in the order of their starts.
+func runGroups(t *testing.T, execute func(folder string, onWaiting func()) summary.Scenario) (runs []timedRun, err error) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		began := time.Now()
+		s := Search{Dir: t.TempDir(), Coverage: Coverage{}, EveryGroup: true, Parallel: 3, Apart: time.Second}
+		s.execute = func(_ context.Context, _ runner.Schedule, dir string, onWaiting func()) (summary.Scenario, error) {
+			start := time.Since(began)
+			result := execute(filepath.Base(dir), onWaiting)
+			mu.Lock()
+			defer mu.Unlock()
+			runs = append(runs, timedRun{filepath.Base(dir), start, time.Since(began)})
+			return result, nil
+		}
+		_, err = s.Run(t.Context(), 0)
+	})
+	slices.SortFunc(runs, func(a, b timedRun) int { return int(a.start - b.start) })
+	return runs, err
+}
+
+func TestThreeSchedulesWorkBesideOneThatWaits(t *testing.T) {
+	t.Parallel()
+	runs, err := runGroups(t, func(folder string, onWaiting func()) summary.Scenario {
+		time.Sleep(30 * time.Second)
+		if folder == "0001" {
+			onWaiting()
+			onWaiting()
+			time.Sleep(70 * time.Second)
+		}
+		return summary.Scenario{Verdict: verify.Pass}
+	})
+	require.NoError(t, err)
+	var starts []float64
+	for _, run := range runs[:5] {
+		starts = append(starts, run.start.Seconds())
+	}
+	require.Equal(t, []float64{0, 30, 31, 32, 60}, starts, "the first one breaks the shared servers, and is alone until it waits")
+}
+
+func TestRepeatsComeAfterTheGroupsAndStayAloneWhileTheyWait(t *testing.T) {
+	t.Parallel()
+	runs, err := runGroups(t, func(folder string, onWaiting func()) summary.Scenario {
+		time.Sleep(30 * time.Second)
+		onWaiting()
+		time.Sleep(70 * time.Second)
+		if folder == "0002" || folder == "0003" {
+			return found(verify.Invalid, "on-time")
+		}
+		return summary.Scenario{Verdict: verify.Pass}
+	})
+	require.NoError(t, err)
+	require.Len(t, runs, len(groups)+2)
+	for _, repeat := range runs[len(groups):] {
+		require.True(t, strings.HasSuffix(repeat.folder, repeatSuffix), repeat.folder)
+		require.False(t, slices.ContainsFunc(runs, repeat.overlaps), "%s did not run alone", repeat.folder)
+	}
+}
+
+func TestBrokenServersEndTheGroupsEarly(t *testing.T) {
+	t.Parallel()
+	runs, err := runGroups(t, func(string, func()) summary.Scenario {
+		time.Sleep(30 * time.Second)
+		return found(verify.HarnessError, "harness")
+	})
+	require.Error(t, err)
+	require.Less(t, len(runs), 5)
+}
+
+func TestOnlyASystemThatIsStillAfterItsFaultsCountsAsWaiting(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		status    runner.Status
+		isWaiting bool
+	}{
+		{runner.Status{Phase: runner.PhaseQuiesce, Still: 10 * time.Second}, true},
+		{runner.Status{Phase: runner.PhaseQuiesce, Still: time.Second}, false},
+		{runner.Status{Phase: "faults", Still: 10 * time.Second}, false},
+	} {
+		isWaiting := false
+		waitWatcher{onWaiting: func() { isWaiting = true }}.Status(c.status)
+		require.Equal(t, c.isWaiting, isWaiting, "%+v", c.status)
+	}
+}
