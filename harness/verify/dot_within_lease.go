@@ -54,7 +54,8 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 		r.breach(m.Key, "the dot of attempt %d by %s was read before any claim of its row was committed: a cancellation or a second worker would not have seen it", a.ID, a.Client)
 		return
 	}
-	until, err := e.leaseEnd(claim)
+	lease := e.leaseAt(m, claim, a.DotAt)
+	until, err := e.leaseEnd(lease)
 	if err != nil {
 		r.find(HarnessError, m.Key, "column %s of a row that is being sent: %v", e.Columns.Mails.LockedUntil, err)
 		return
@@ -62,7 +63,7 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 	late := time.Duration(a.DotAt - until)
 	if certain := e.wokeAfterLease(a, until); certain || late > dotTolerance {
 		text := fmt.Sprintf("the dot of attempt %d by %s was read %s after its lease was over (token %s, commit %d)",
-			a.ID, a.Client, late.Round(time.Millisecond), claim.New[e.Columns.Mails.Token], claim.Order)
+			a.ID, a.Client, late.Round(time.Millisecond), claim.New[e.Columns.Mails.Token], lease.Order)
 		if certain {
 			r.breach(m.Key, "%s", text)
 		} else {
@@ -108,7 +109,24 @@ func (m *Mail) claimOf(a *evidence.Attempt) *Transition {
 	return newest
 }
 
-// leaseEnd returns when the lease of a claim ends, on the run's time base. Without such a
+// leaseAt returns the claim, or the newest extension of its lease that was committed by then. Only the claim's owner
+// extends it, and that renews the row's time of change. The log reader also moves the lease's end, but only to put off
+// the retry: it leaves that time as it is, and gives the worker no right to send.
+func (e *Evidence) leaseAt(m *Mail, claim *Transition, at int64) *Transition {
+	columns := e.Columns.Mails
+	lease := claim
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		isUnderClaim := tr.Order > claim.Order && tr.To == stSending && tr.New[columns.Token] == claim.New[columns.Token]
+		isExtension := tr.New[columns.LockedUntil] != tr.Before[columns.LockedUntil] && tr.New[columnChangedAt] != tr.Before[columnChangedAt]
+		if isUnderClaim && isExtension && tr.At <= at+sameInstant {
+			lease = tr
+		}
+	}
+	return lease
+}
+
+// leaseEnd returns when the lease of a claim or of its extension ends, on the run's time base. Without such a
 // column, it adds the configured lease to the commit.
 func (e *Evidence) leaseEnd(claim *Transition) (int64, error) {
 	column := e.Columns.Mails.LockedUntil

@@ -27,6 +27,21 @@ func resumedLate(m *mail, pausedFor time.Duration, how ...func(*evidence.Attempt
 	m.sent()
 }
 
+// wokenThen is a life in which a worker wakes after its lease, and its dot is read after what follows.
+func wokenThen(m *mail, follows func()) {
+	w := m.w
+	m.confirmed().claimed("notifyd-1.w1").try()
+	late := m.lastTry
+	w.process("notifyd-1", "paused")
+	w.pass(simLease + 2*time.Second)
+	w.process("notifyd-1", "resumed")
+	follows()
+	w.step()
+	late.DotAt = w.now
+	late.To = w.now + 1000
+	m.sent()
+}
+
 func dotFindings(t *testing.T, w *world) (found []verify.Finding, looked int) {
 	t.Helper()
 	res := w.rest().evaluate()
@@ -97,6 +112,31 @@ func TestWhichDotsAreHeldToTheLease(t *testing.T) {
 			m.w.pass(simLease)
 			m.claimed("notifyd-1.w1").try().sent()
 		}, false, 1},
+		{"woken, and its lease extended before the dot", func(m *mail) {
+			wokenThen(m, func() { m.change(map[string]string{"locked_until": m.pg(simLease), "changed_at": m.pg(0)}) })
+		}, false, 1},
+		{"woken, and sent long after an extension", func(m *mail) {
+			wokenThen(m, func() {
+				m.change(map[string]string{"locked_until": m.pg(simLease), "changed_at": m.pg(0)})
+				m.w.pass(simLease + 2*time.Second)
+			})
+		}, true, 1},
+		{"the log reader's postponement of the retry is no extension", func(m *mail) {
+			wokenThen(m, func() { m.change(map[string]string{"locked_until": m.pg(simLease)}) })
+		}, true, 1},
+		{"an extension by who took over is no excuse", func(m *mail) {
+			wokenThen(m, func() {
+				m.claimed("notifyd-2.w1").change(map[string]string{"locked_until": m.pg(simLease), "changed_at": m.pg(0)})
+			})
+		}, true, 1},
+		{"an extension after the dot is no excuse", func(m *mail) {
+			m.confirmed().claimed("notifyd-1.w1").try()
+			m.w.pass(simLease + 2*time.Second)
+			m.lastTry.DotAt = m.w.now
+			m.lastTry.To = m.w.now + 1000
+			m.after(time.Second).change(map[string]string{"locked_until": m.pg(simLease), "changed_at": m.pg(0)})
+			m.sent()
+		}, true, 1},
 		{"the lease of who took over is no excuse", func(m *mail) {
 			w := m.w
 			m.confirmed().claimed("notifyd-1.w1").try()
