@@ -163,3 +163,10 @@ func TestOnlyASurvivorGetsASecondSeed(t *testing.T) {
 		require.Equal(t, runs[len(runs)-1].verdict, got.verdict, want)
 	}
 }
+
+func TestMutantsRunOneAtATimeWhereTwoWouldFillTheMachine(t *testing.T) {
+	t.Parallel()
+	for cores, want := range map[int]int{1: 1, 2: 1, 3: 1, 4: 2, 64: 2} {
+		require.Equal(t, want, defectsAtOnce(cores), "%d cores", cores)
+	}
+}

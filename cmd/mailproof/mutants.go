@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/infra/proctime"
 	"mailproof/harness/mutants"
 	"mailproof/harness/runner"
 	"mailproof/harness/summary"
@@ -200,10 +201,18 @@ func listMutants(out io.Writer, all []mutants.Mutant) {
 	}
 }
 
-// defectsAtOnce defects run in parallel, because a run mostly waits. Defects whose scenarios
-// break the shared servers or measure the speed run alone, after all others. So does a defect whose
-// first run had no verdict.
-const defectsAtOnce = 2
+// defectsAtOnce is how many defects run in parallel on so many cores. Two of them fill a small machine, where
+// an email that still waits proves nothing, so most would have to run twice.
+//
+// Defects whose scenarios break the shared servers or measure the speed run alone, after all others. So does a defect
+// whose first run had no verdict.
+func defectsAtOnce(cores int) int {
+	const coresForTwo = 4
+	if cores < coresForTwo {
+		return 1
+	}
+	return 2
+}
 
 // plantAll runs each defect's scenario on one set of servers and writes the
 // summary after each.
@@ -235,9 +244,10 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 	show.step("building and running the mutants")
 	p.out = show
 	var running errgroup.Group
-	running.SetLimit(defectsAtOnce)
+	atOnce := defectsAtOnce(proctime.Cores())
+	running.SetLimit(atOnce)
 	for _, i := range others {
-		running.Go(func() error { return p.run(ctx, chosen[i], i, len(others) > 1) })
+		running.Go(func() error { return p.run(ctx, chosen[i], i, atOnce > 1 && len(others) > 1) })
 	}
 	err := running.Wait()
 	for _, i := range others {
