@@ -82,3 +82,15 @@ func TestTheSearchPageNamesTheTargetOfEachRun(t *testing.T) {
 	require.Contains(t, string(page), "<td>0001</td><td>the pipeline</td><td>at-most-once</td><td>yes</td>")
 	require.Contains(t, string(page), "<td>0002</td><td>monolithd</td><td>idempotent</td><td>no</td>")
 }
+
+func TestTheSearchSaysHowManySchedulesItsOutcomesCover(t *testing.T) {
+	t.Parallel()
+	s := chaosRun()
+	s.Search = &summary.Search{
+		Verdict: verify.Pass, Schedules: 7, Idle: 2, Undecided: 1, Emails: 140,
+		Outcomes: verify.Outcomes{Confirmed: 80, Delivered: 80},
+	}
+	conclusion := strings.Join(Conclusion(s), " ")
+	require.Contains(t, conclusion, "7 schedules with 140 emails")
+	require.Contains(t, conclusion, "The 80 emails of its 4 decided schedules ended as 80 delivered")
+}

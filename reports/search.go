@@ -48,7 +48,8 @@ func searchOutcomes(s *summary.Search) []string {
 	if s.Outcomes.Confirmed == 0 {
 		return nil
 	}
-	return []string{"The " + messages(s.Outcomes.Confirmed, s.Outcomes) + " of its decided schedules " + endedAs(s.Outcomes) + "."}
+	decided := quantity(s.Schedules-s.Idle-s.Undecided, "decided schedule", "decided schedules")
+	return []string{"The " + messages(s.Outcomes.Confirmed, s.Outcomes) + " of its " + decided + " " + endedAs(s.Outcomes) + "."}
 }
 
 // maxNamed is how many kinds of fault a conclusion names.
