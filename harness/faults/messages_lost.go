@@ -16,20 +16,20 @@ func messagesLost(s Site, p Params) Outage {
 		if err != nil {
 			return Witness{}, err
 		}
-		conn, ch, err := rabbitmq.Open(ctx, s.Stack.RabbitMQ().URLs(s.Vhost)[0])
+		var names []string
+		for _, q := range queues {
+			if !strings.HasSuffix(q.Name, "dlq") {
+				names = append(names, q.Name)
+			}
+		}
+		conn, _, err := rabbitmq.Open(ctx, s.Stack.RabbitMQ().URLs(s.Vhost)[0])
 		if err != nil {
 			return Witness{}, err
 		}
 		defer func() { _ = conn.CloseDeadline(time.Now().Add(time.Second)) }()
 		lost := 0
 		within(ctx, p.Wait, func() bool {
-			for _, q := range queues {
-				if err == nil && !strings.HasSuffix(q.Name, "dlq") {
-					var purged int
-					purged, err = ch.QueuePurge(q.Name, false)
-					lost += purged
-				}
-			}
+			lost, err = rabbitmq.Purge(conn, names)
 			return lost > 0 || err != nil
 		})
 		return counted(lost, "messages were purged"), err
