@@ -27,10 +27,7 @@ func Conclusion(s summary.Run) []string {
 		sentences = append(sentences, searchOutcomes(s.Search)...)
 		sentences = append(sentences, notTried(s.Search)...)
 	}
-	if note := UserTemplatesNote(s); note != "" {
-		sentences = append(sentences, note)
-	}
-	return sentences
+	return append(sentences, UserTemplatesNote(s)...)
 }
 
 // sumOfVariants is the conclusion of a run without a combined test. Its first sentence has the verdicts.

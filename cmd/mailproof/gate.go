@@ -146,8 +146,8 @@ func decision(out io.Writer, dir string, sum summary.Run, files string) error {
 	t := terminal(out)
 	fmt.Fprint(out, "\n", t.causes(sum), t.assertions(sum))
 	reports.GateLines(out, dir, g, t.colours)
-	if note := reports.UserTemplatesNote(sum); note != "" {
-		fmt.Fprintf(out, "\n%s\n", t.fit(note))
+	if note := reports.UserTemplatesNote(sum); len(note) > 0 {
+		fmt.Fprintf(out, "\n%s\n", t.fit(strings.Join(note, " ")))
 	}
 	only := ""
 	if len(g.Only) > 0 {

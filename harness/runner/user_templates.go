@@ -3,6 +3,7 @@ package runner
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
@@ -59,8 +60,13 @@ func CheckTemplates(env []string, notifications []Notification) error {
 		if n.SMS {
 			name = evidence.SMSTemplate(name)
 		}
-		if n.Template != "" && !l.templates[notifydTemplates].Has(name) {
+		known := l.templates[notifydTemplates]
+		switch {
+		case n.Template == "" || known.Has(name):
+		case len(known.Names) == 0:
 			return fmt.Errorf("notification %d: the template %s is in no folder of yours; name its folder with --env %s=FOLDER", i+1, name, notifydTemplates)
+		default:
+			return fmt.Errorf("notification %d: your folder has no template %s; it has %s", i+1, name, strings.Join(known.Names, ", "))
 		}
 	}
 	return nil

@@ -36,7 +36,7 @@ func TestOnlyTheUsersFolderSaysWhichTemplatesAreTheirs(t *testing.T) {
 	require.ErrorContains(t, CheckTemplates(nil, s.Notifications), "--env NOTIFYD_TEMPLATES=FOLDER")
 	require.ErrorContains(t, CheckTemplates([]string{"MONOLITHD_TEMPLATES=" + folder + "/none"}, nil), "--env MONOLITHD_TEMPLATES")
 	s.Notifications[0].SMS = true
-	require.ErrorContains(t, CheckTemplates(env, s.Notifications), "refund (SMS)")
+	require.ErrorContains(t, CheckTemplates(env, s.Notifications), "your folder has no template refund (SMS); it has refund")
 	_, err = notification(`"data":{"total":1}`)
 	require.ErrorContains(t, err, "need a template")
 }
@@ -47,6 +47,8 @@ func TestTheResultSaysThatTheUsersWordingWasNotCompared(t *testing.T) {
 	require.Empty(t, reports.UserTemplatesNote(sum))
 	sum.Scenarios[0].UserTemplates = []string{"refund"}
 	sum.Scenarios[1].UserTemplates = []string{"offer", "refund"}
-	require.Contains(t, reports.UserTemplatesNote(sum), "Your templates: offer, refund.")
-	require.Contains(t, reports.Conclusion(sum), reports.UserTemplatesNote(sum))
+	note := reports.UserTemplatesNote(sum)
+	require.Equal(t, "The wording of your templates was not compared: offer, refund.", note[0])
+	require.Contains(t, note[1], "the requested attachments")
+	require.Subset(t, reports.Conclusion(sum), note)
 }

@@ -21,8 +21,8 @@ var contentAndRecipient = rule{
 				return
 			}
 			usersWording := e.hasUserTemplate(o)
-			if usersWording {
-				checkAccepted(m, o, r)
+			if how := e.templateRefusal(m); how != "" {
+				r.find(Invalid, m.Key, "the request for the template %s was %s", o.Email.Template, how)
 			}
 			for _, a := range m.Attempts {
 				r.looked(1)

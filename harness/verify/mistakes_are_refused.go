@@ -12,6 +12,9 @@ var mistakesAreRefused = rule{
 	check: func(e *Evidence, r *report) {
 		for i := range e.Ops {
 			o := &e.Ops[i]
+			if m := e.Mails[o.Key]; m != nil && e.templateRefusal(m) != "" {
+				continue // content-and-recipient reports it
+			}
 			afterCancel := o.Terms.Way == evidence.ByCommand && o.Terms.Reminds != ""
 			if o.Name == evidence.OpNotify && o.Refused() && !afterCancel && (o.Terms.ExpiresAt.IsZero() || e.Monotonic(o.Terms.ExpiresAt) > o.Return+sameInstant) {
 				r.breach(o.Key, "a valid request was refused: %s", o.Err)

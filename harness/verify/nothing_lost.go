@@ -136,6 +136,9 @@ func (e *Evidence) lostWithoutRow(m *Mail) (bool, string) {
 	if m.Campaign == "" && m.MayBeCancelled() || m.Campaign != "" && m.stoppedFirst() {
 		return false, ""
 	}
+	if m.Alerted(alertParked) && e.templateRefusal(m) != "" {
+		return false, "" // content-and-recipient reports it
+	}
 	if m.Alerted(alertParked) && !m.direct() {
 		return e.parkedUnread(m)
 	}

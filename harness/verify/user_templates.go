@@ -9,7 +9,7 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// This file has what content-and-recipient checks of a message whose template is the user's.
+// This file has what is checked of a message whose template is the user's.
 
 // hasUserTemplate reports a request for which the harness has no model of the wording.
 func (e *Evidence) hasUserTemplate(o *evidence.Op) bool {
@@ -75,14 +75,33 @@ func checkFiles(m *Mail, o *evidence.Op, a *evidence.Attempt, r *report) {
 	}
 }
 
-// checkAccepted makes a run invalid in which the system refused the user's request, as it does for a missing field.
-func checkAccepted(m *Mail, o *evidence.Op, r *report) {
-	expiredOnPurpose := !o.Terms.ExpiresAt.IsZero() && o.Code == http.StatusBadRequest && strings.Contains(o.Err, "expires_at")
-	switch {
-	case o.Name != evidence.OpNotify || o.Terms.Way == evidence.ByCommand || expiredOnPurpose:
-	case o.Code == http.StatusBadRequest || o.Code == http.StatusRequestEntityTooLarge:
-		r.find(Invalid, m.Key, "the request for the template %s was refused: %s", o.Email.Template, o.Err)
-	case m.Alerted(alertParked) && len(m.Rows) == 0:
-		r.find(Invalid, m.Key, "the request for the template %s was parked; ask for it without kafka to see why", o.Email.Template)
+// templateRefusal says how the system turned down a request for the user's template, or is empty if it did not. The harness
+// cannot know whether the data fit that template, so this makes a run invalid, and is no failure of the system.
+// A request that the system has also accepted gets no such excuse.
+func (e *Evidence) templateRefusal(m *Mail) string {
+	request := m.request()
+	if request == nil || !e.hasUserTemplate(request) {
+		return ""
 	}
+	wasAccepted := len(m.Attempts) > 0 || slices.ContainsFunc(m.Ops, isAcceptedOverHTTP)
+	if request.Name != evidence.OpNotify || request.Terms.Way == evidence.ByCommand || wasAccepted {
+		return ""
+	}
+	if at := slices.IndexFunc(m.Ops, isRefusedForItsContent); at >= 0 {
+		return "refused: " + strings.TrimSpace(m.Ops[at].Err)
+	}
+	if m.Alerted(alertParked) && len(m.Rows) == 0 {
+		return "parked; the alert event-parked in notifyd's log says why"
+	}
+	return ""
+}
+
+func isAcceptedOverHTTP(o *evidence.Op) bool {
+	return o.Name == evidence.OpNotify && o.Terms.Way == evidence.ByHTTP && o.Outcome == evidence.OpOK
+}
+
+func isRefusedForItsContent(o *evidence.Op) bool {
+	hasExpiredOnPurpose := !o.Terms.ExpiresAt.IsZero() && strings.Contains(o.Err, "expires_at")
+	isMalformed := o.Code == http.StatusBadRequest && !hasExpiredOnPurpose
+	return o.Name == evidence.OpNotify && (isMalformed || o.Code == http.StatusRequestEntityTooLarge)
 }

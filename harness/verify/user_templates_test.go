@@ -55,9 +55,6 @@ func TestAnEmailOfTheUsersTemplateIsCheckedWithoutItsWording(t *testing.T) {
 		"a lost attachment":                                         {func(r run) { r.sent.Parts = nil }, Fail, "lacks the attachment"},
 		"a template that the user did not give":                     {func(r run) { r.op.Email.Template = "ticket-confirmed" }, Fail, "the subject"},
 		"only the SMS is the user's":                                {func(r run) { r.meta.UserTemplates.Names = []string{evidence.SMSTemplate("refund")} }, Fail, "the subject"},
-		"a refused request": {func(r run) {
-			r.op.Outcome, r.op.Code, r.op.Err = evidence.OpFail, 400, "400 data lacks amount"
-		}, Invalid, "refund was refused: 400 data lacks amount"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -83,6 +80,64 @@ func TestAnEmailOfTheUsersTemplateIsCheckedWithoutItsWording(t *testing.T) {
 			require.Len(t, findings, 1)
 			require.Equal(t, c.verdict, findings[0].Verdict)
 			require.Contains(t, findings[0].Text, c.found)
+		})
+	}
+}
+
+func TestARefusedRequestForTheUsersTemplateMakesTheRunInvalid(t *testing.T) {
+	t.Parallel()
+	accepted, sent := refund(1, "anna", "1001")
+	answered := func(code int) evidence.Op {
+		o := accepted
+		o.Outcome, o.Code, o.Err = evidence.OpFail, code, "the field amount is missing"
+		return o
+	}
+	produced := accepted
+	produced.Terms.Way = evidence.ByKafka
+	parked := []evidence.Alert{{Kind: "event-parked", Key: accepted.Key}}
+	const refused, wrongly, lost = "invalid content-and-recipient", "fail mistakes-are-refused", "fail nothing-lost"
+	for name, c := range map[string]struct {
+		ops       []evidence.Op
+		alerts    []evidence.Alert
+		isSent    bool
+		isBuiltIn bool
+		found     string
+		text      string
+	}{
+		"over HTTP":                   {ops: []evidence.Op{answered(400)}, found: refused, text: "refund was refused: the field amount is missing"},
+		"too large":                   {ops: []evidence.Op{answered(413)}, found: refused},
+		"over Kafka":                  {ops: []evidence.Op{produced}, alerts: parked, found: refused, text: "refund was parked"},
+		"over HTTP and over Kafka":    {ops: []evidence.Op{answered(400), produced}, alerts: parked, found: refused, text: "the field amount is missing"},
+		"a conflict":                  {ops: []evidence.Op{answered(409)}, found: wrongly},
+		"only its repeat":             {ops: []evidence.Op{accepted, answered(400)}, isSent: true, found: wrongly},
+		"refused, and sent by Kafka":  {ops: []evidence.Op{answered(400), produced}, isSent: true, found: wrongly},
+		"accepted, and then parked":   {ops: []evidence.Op{accepted, produced}, alerts: parked, found: lost},
+		"dropped without an alert":    {ops: []evidence.Op{produced}, found: lost},
+		"a built-in template":         {ops: []evidence.Op{answered(400)}, isBuiltIn: true, found: wrongly},
+		"a built-in template, parked": {ops: []evidence.Op{produced}, alerts: parked, isBuiltIn: true, found: lost},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			meta := &evidence.Meta{Scenario: "s", Policy: "at-most-once", Server: "plain", Wall: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)}
+			if !c.isBuiltIn {
+				meta.UserTemplates.Names = []string{"refund"}
+			}
+			records := []evidence.Record{{T: 1, Kind: evidence.KindMeta, Meta: meta}}
+			for _, o := range c.ops {
+				records = append(records, o.Record())
+			}
+			if c.isSent {
+				records = append(records, evidence.Record{T: 2, Kind: evidence.KindAttempt, Attempt: sent})
+			}
+			h := evidence.FromRecords(append(records, evidence.Record{T: 3, Kind: evidence.KindFinal, Final: &evidence.Final{Alerts: c.alerts}}))
+			e := NewEvidence(h, ColumnsOf(h))
+			var findings []Finding
+			for _, check := range []rule{contentAndRecipient, mistakesAreRefused, nothingLost} {
+				findings = append(findings, check.Check(e).Findings...)
+			}
+			require.Len(t, findings, 1)
+			require.Equal(t, c.found, string(findings[0].Verdict)+" "+findings[0].Invariant)
+			require.Contains(t, findings[0].Text, c.text)
 		})
 	}
 }
