@@ -92,7 +92,7 @@ func (g conditionGuard) restoreVariable(n *parse.BranchNode) {
 	}
 	assignment := n.Pipe.CopyPipe()
 	assignment.IsAssign = true
-	n.ElseList.Nodes = slices.Insert(n.ElseList.Nodes, 0, parse.Node(&parse.ActionNode{NodeType: parse.NodeAction, Pos: n.Pos, Pipe: assignment}))
+	n.ElseList.Nodes = slices.Insert(n.ElseList.Nodes, 0, parse.Node(actionNode(n.Pos, assignment)))
 }
 
 // logic guards not, and and or outside a condition. An or whose result is printed only supplies a default.
@@ -104,7 +104,7 @@ func (g conditionGuard) logic(pipe *parse.PipeNode) {
 		g.testEach(args[1:], condition{})
 	case "and":
 		for i := 1; i < len(args)-1; i++ {
-			later := &parse.ActionNode{Pipe: pipeOf(&parse.CommandNode{Args: args[i+1:]})}
+			later := actionNode(0, pipeOf(&parse.CommandNode{Args: args[i+1:]}))
 			args[i] = g.test(args[i], condition{ifTrue: search{}.in(&parse.ListNode{Nodes: []parse.Node{later}})})
 		}
 	case "or":

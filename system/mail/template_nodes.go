@@ -2,6 +2,8 @@ package mail
 
 import (
 	"strconv"
+	"strings"
+	"text/template"
 	"text/template/parse"
 )
 
@@ -50,6 +52,16 @@ func childrenOf(node parse.Node) (children []parse.Node) {
 
 func stringNode(pos parse.Pos, text string) *parse.StringNode {
 	return &parse.StringNode{NodeType: parse.NodeString, Pos: pos, Quoted: strconv.Quote(text), Text: text}
+}
+
+// actionNode comes from the parser, because an action cannot be printed without a tree, which has the delimiters.
+// The text of that tree reaches as far as pos, because the context of an error is cut from it.
+func actionNode(pos parse.Pos, pipe *parse.PipeNode) *parse.ActionNode {
+	parsed := template.Must(template.New("").Parse("{{.}}" + strings.Repeat(" ", int(pos))))
+	action := parsed.Root.Nodes[0].(*parse.ActionNode)
+	action.Pos = pos
+	action.Pipe = pipe
+	return action
 }
 
 // callNode calls a function with constant texts.
