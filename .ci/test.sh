@@ -45,10 +45,8 @@ go_on_dirs() { # command, flags
     "$GO" "$@" "${plain[@]}" || failed=1
   fi
   if ((${#raced[@]})); then
-    # These packages compute much and share no memory of ours. race_on_test.go of notifyd has the same flags.
-    local uninstrumented=(-gcflags=regexp/...=-race=false -gcflags=compress/...=-race=false)
     # Without this setting, each process that has the race detector sleeps for a second when it ends.
-    CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" "$1" -race "${uninstrumented[@]}" "${@:2}" "${raced[@]}" || failed=1
+    CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 ${GORACE:-}" "$GO" "$1" -race "${@:2}" "${raced[@]}" || failed=1
   fi
 }
 
