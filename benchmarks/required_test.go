@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -107,7 +108,9 @@ func (p replay) into(t *testing.T, out string) error {
 			return nil
 		}
 	}
-	return r.run(t.Context(), chosen)
+	// The pages say how long the run took, which is always 0 s on the bubble's clock.
+	synctest.Test(t, func(t *testing.T) { err = r.run(t.Context(), chosen) })
+	return err
 }
 
 func bothPages(t *testing.T, out string) (first, second string) {
