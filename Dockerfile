@@ -1,5 +1,5 @@
 # The services and the fake mail servers: bookingd, notifyd, monolithd, mailproof.
-FROM golang:1.26-alpine AS build
+FROM golang:1.27-alpine AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -63,7 +63,7 @@ runs:
     - if: steps.go.outputs.missing == 'true'
       uses: actions/setup-go@v6.4.0
       with:
-        go-version: "1.26.x"
+        go-version: "1.27.x"
         check-latest: true
         cache: false
 

@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 	"time"
+	"uuid"
 
 	gosmtp "github.com/emersion/go-smtp"
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 

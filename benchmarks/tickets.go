@@ -7,8 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/harness/evidence"
 	"mailproof/loadgen"
@@ -40,7 +39,8 @@ func drawTickets(seed uint64, purpose string, n int) (schedule, error) {
 func drawTicketsAt(seed uint64, purpose string, n int, perSecond float64) (schedule, error) {
 	random := rand.NewChaCha8(sha256.Sum256(fmt.Appendf(nil, "%d %s", seed, purpose)))
 	return loadgen.Draw(loadgen.Poisson{N: n, PerSecond: perSecond}, rand.New(random), func(i int, _ time.Duration) ticket {
-		booking := uuid.Must(uuid.NewRandomFromReader(random)) // random never fails
+		var booking uuid.UUID
+		_, _ = random.Read(booking[:]) // never fails
 		return ticket{i: i, booking: booking.String(), recipient: fmt.Sprintf("%s-%05d@customers.test", purpose, i+1)}
 	})
 }

@@ -1,7 +1,7 @@
 # mailproof with all servers that it starts, for macOS, Windows and CI: docs/install.md.
 #
 #   docker build -t mailproof -f packaging/Dockerfile .
-ARG GO_IMAGE=golang:1.26-bookworm
+ARG GO_IMAGE=golang:1.27-bookworm
 ARG DEBIAN_IMAGE=debian:12-slim
 
 FROM $GO_IMAGE AS build

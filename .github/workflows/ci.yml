@@ -20,7 +20,7 @@ env:
   # Agrees to the packages that "mailproof setup" names, and asks for plain lines.
   CI: "true"
   # The newest patch release. go.mod names the oldest one, which lacks security fixes.
-  GO_VERSION: "1.26.x"
+  GO_VERSION: "1.27.x"
   # Elsewhere, a test that is denied its namespaces skips itself.
   REQUIRE_NAMESPACES: "1"
   # A change is judged with the seed of .ci/run. Scheduled and manual runs try a new one: their id, which "Re-run" keeps.

@@ -414,7 +414,7 @@ func containerCase(t *testing.T, name string, fixed bool, only ...string) report
 	if *binary == "" {
 		s = fixture.ReadCase(t, path)
 	} else {
-		fixture.NeedImages(t, "python:3.13", "postgres:17-alpine", "redis:8-alpine")
+		fixture.NeedImages(t, "python:3.15", "postgres:17-alpine", "redis:8-alpine")
 		s = runCase(t, "dual-write/containers", fixed, *firstSeed, only)
 	}
 	if *update {

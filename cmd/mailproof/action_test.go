@@ -123,7 +123,7 @@ func TestTheActionSaysWhyThereIsNoResult(t *testing.T) {
 		said   string
 	}{
 		"no file":                  {map[string]string{"file": "nothing.yaml", "setup": "true"}, 64, "nothing.yaml"},
-		"a command in an input":    {map[string]string{"seed": "1; touch ran"}, 64, `"1; touch ran" is no whole number`},
+		"a command in an input":    {map[string]string{"seed": "1; touch ran"}, 64, `"1; touch ran" for "--seed" flag: must be a non-negative integer`},
 		"quick with only":          {map[string]string{"quick": "true", "only": "paused"}, 64, "--quick and --only"},
 		"neither true nor false":   {map[string]string{"setup": "yes"}, 64, "setup"},
 		"an application that ends": {map[string]string{"network": "host"}, 3, "::error::one"},

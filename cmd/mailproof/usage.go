@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // exitUsage is the exit code for a command line that cannot be run, EX_USAGE of
@@ -32,7 +30,7 @@ func usage(err error) error {
 
 // markUsage makes a command and its subcommands return a usageError for wrong flags and arguments.
 func markUsage(c *cobra.Command) {
-	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usage(suggestFlag(c, inWords(err))) })
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usage(suggestFlag(c, err)) })
 	if fits := c.Args; fits != nil {
 		c.Args = func(c *cobra.Command, args []string) error { return usage(suggestCommand(c, args, fits(c, args))) }
 	}
@@ -50,20 +48,6 @@ func markUsage(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		markUsage(sub)
 	}
-}
-
-// inWords replaces pflag's error for a malformed number by one that says what is allowed.
-func inWords(err error) error {
-	var value *pflag.InvalidValueError
-	var number *strconv.NumError
-	if !errors.As(err, &value) || !errors.As(err, &number) {
-		return err
-	}
-	kind := "whole number"
-	if value.GetFlag().Value.Type() == "uint64" {
-		kind = "whole number from 0 to 18446744073709551615"
-	}
-	return fmt.Errorf("--%s %q is no %s", value.GetFlag().Name, value.GetValue(), kind)
 }
 
 // writable returns an error if file cannot be written, so that a long run does not fail at its

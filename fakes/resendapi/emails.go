@@ -9,8 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/fakes/internal/httpcore"
 	"mailproof/fakes/ledger"
@@ -225,7 +224,7 @@ func (c *call) email(id string) (email, *APIError) {
 
 // unknown returns the error for an id that does not exist.
 func unknown(what, id string) *APIError {
-	if uuid.Validate(id) != nil {
+	if _, err := uuid.Parse(id); err != nil {
 		return must(422, "invalid_parameter").saying("The `id` must be a valid UUID.")
 	}
 	return must(404, "not_found").saying("%s not found", what)

@@ -18,7 +18,7 @@ func syntaxMistake(text []byte) (int, string) {
 	if strings.Contains(syntax.Error(), "unexpected end") {
 		return len(bytes.TrimRight(text, " \t\r\n")), "the text ends too early: a closing } or ] is missing"
 	}
-	// Go 1.26 stops after the first byte of the mistake, and 1.27 after the whole character or escape.
+	// The decoder stops after the whole character or escape of the mistake.
 	read := text[:syntax.Offset]
 	if strings.Contains(syntax.Error(), "escape") {
 		return bytes.LastIndexByte(read, '\\'), `a backslash inside quotes must be written \\`

@@ -171,7 +171,7 @@ def main():
         (tmp / "client.js").write_text(NODE)
         subprocess.run(["go", "build", "-o", tmp, "./cmd/mailproof"], check=True)
         subprocess.run(["go", "build", "-o", tmp / "go-client", tmp / "client.go"], check=True)
-        subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent", "--prefix", tmp, "nodemailer@10.6.1"], check=True)
+        subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent", "--prefix", tmp, "nodemailer@11.4.4"], check=True)
         fake = Fake(tmp / "mailproof")
         try:
             clients = {

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"sync"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -40,7 +40,7 @@ func (f *ForeignDuplicate) Inject(ctx context.Context) error {
 			return nil, nil
 		}
 		seen[id] = true
-		fresh := uuid.NewString()
+		fresh := uuid.New().String()
 		value, err := withMember(r.Value, f.Member, fresh)
 		if err != nil {
 			return nil, err

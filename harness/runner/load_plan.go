@@ -5,8 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/fakes/script"
 	"mailproof/harness/targets"

@@ -53,7 +53,7 @@ func shiftableClock(base, dir string) (string, error) {
 	const reading = "func Now() Time {\n\tsec, nsec, mono := runtimeNow()\n"
 	text := strings.Replace(string(source), reading, reading+"\tsec += wallClockShift\n", 1)
 	if text == string(source) {
-		return "", fmt.Errorf("%s: time.Now does not begin as in Go 1.26", original)
+		return "", fmt.Errorf("%s: time.Now does not begin as in Go 1.27", original)
 	}
 	text += `
 var wallClockShift = func() (shift int64) {

@@ -2,12 +2,13 @@ package targets
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -154,7 +155,8 @@ func (p *Pipeline) WriteRefusedEvent(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("write a refused event: %w", err)
 	}
-	id := uuid.NewSHA1(uuid.Nil, []byte(name)) // a repetition after a lost answer writes no second event
+	digest := sha256.Sum256([]byte(name))
+	id := uuid.UUID(digest[:16]) // a repetition after a lost answer writes no second event
 	if _, err := p.exec(ctx, bookingDB, insertBrokenSQL, id, name, payload); err != nil {
 		return fmt.Errorf("write a refused event: %w", err)
 	}

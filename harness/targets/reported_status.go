@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -131,7 +131,7 @@ func withNewEventID(body []byte) ([]byte, error) {
 	if err := json.Unmarshal(body, &fields); err != nil {
 		return nil, err
 	}
-	fields["event_id"] = json.RawMessage(strconv.Quote(uuid.NewString()))
+	fields["event_id"] = json.RawMessage(strconv.Quote(uuid.New().String()))
 	return json.Marshal(fields)
 }
 
@@ -158,10 +158,7 @@ func (p *Pipeline) CancelOvertakes(ctx context.Context, booking, recipient strin
 }
 
 func earlyCancellation(booking, recipient string) ([]byte, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return nil, err
-	}
+	id := uuid.NewV7()
 	e := bookingEvent{
 		EventID: id.String(), EventType: eventCancelled, Version: 1, OccurredAt: time.Now(),
 		BookingID: booking, Generation: 1, DedupeKey: ticketKey(booking, 1),

@@ -21,8 +21,8 @@ type Mismatch struct {
 // FindMismatch returns the value for which [json.Unmarshal] of text into a t has failed with err, or false if err has
 // another cause.
 //
-// The error's own path depends on the version of Go: since 1.27 it has indexes, and begins at the innermost type with
-// an UnmarshalJSON method. So each member is decoded alone, and the search descends into the first that fails.
+// The error's own path has indexes, and begins at the innermost type with an UnmarshalJSON method. So each member is
+// decoded alone, and the search descends into the first that fails.
 func FindMismatch(err error, text []byte, t reflect.Type) (Mismatch, bool) {
 	wrong := typeError(err)
 	if wrong == nil {
@@ -32,7 +32,7 @@ func FindMismatch(err error, text []byte, t reflect.Type) (Mismatch, bool) {
 	return Mismatch{Field: strings.Join(names, "."), Found: wrong.Value}, true
 }
 
-// typeError leaves out what Go 1.27 reports as a type error with another cause, such as bad base64.
+// typeError leaves out what encoding/json reports as a type error with another cause, such as bad base64.
 func typeError(err error) *json.UnmarshalTypeError {
 	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	if !ok || errors.Unwrap(wrong) != nil {

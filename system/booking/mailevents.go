@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -137,7 +137,7 @@ func (m *MailEvents) works(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timeout)
 	defer cancel()
 	return parked.Works(ctx, m.cfg.Mails.Pool, func(tx pgx.Tx) error {
-		dummy := contract.MailEvent{DedupeKey: "works:" + uuid.NewString(), Generation: 1, EventType: contract.EmailSent, Version: 1, OccurredAt: time.Now()}
+		dummy := contract.MailEvent{DedupeKey: "works:" + uuid.New().String(), Generation: 1, EventType: contract.EmailSent, Version: 1, OccurredAt: time.Now()}
 		_, err := tx.Exec(ctx, saveMailSQL, saveMailArgs(dummy)...)
 		return err
 	})

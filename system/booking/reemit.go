@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
@@ -73,7 +73,7 @@ func (s *Service) unansweredAfter(ctx context.Context, after string, age time.Du
 // For a booking that was never confirmed there is no event, and the type is empty.
 func (s *Service) ReEmit(ctx context.Context, id string) (event uuid.UUID, t contract.EventType, err error) {
 	if !ValidID(id) {
-		return uuid.Nil, "", fmt.Errorf("%w: %q", ErrNotFound, id)
+		return uuid.Nil(), "", fmt.Errorf("%w: %q", ErrNotFound, id)
 	}
 	ctx, cancel := s.detach(ctx)
 	defer cancel()
@@ -92,10 +92,10 @@ func (s *Service) ReEmit(ctx context.Context, id string) (event uuid.UUID, t con
 		return err
 	})
 	if errors.Is(err, ErrNotFound) {
-		return uuid.Nil, "", fmt.Errorf("re-emit: %w", err)
+		return uuid.Nil(), "", fmt.Errorf("re-emit: %w", err)
 	}
 	if err != nil {
-		return uuid.Nil, "", fmt.Errorf("re-emit %s: %w", id, commitError(err))
+		return uuid.Nil(), "", fmt.Errorf("re-emit %s: %w", id, commitError(err))
 	}
 	if t != "" {
 		s.cfg.Log.InfoContext(ctx, "event written again", "dedupe_key", key, "event_id", event.String(), "event_type", string(t))

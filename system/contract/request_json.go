@@ -92,7 +92,7 @@ func memberError(name string, place any, err error) error {
 		return fmt.Errorf("%s must be a time with its zone, such as 2030-01-31T09:00:00Z", name)
 	}
 	_, isBytes := place.(*[]byte)
-	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok && isBytes { // Go 1.27 wraps it in a type error
+	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok && isBytes { // encoding/json wraps it in a type error
 		return fmt.Errorf("%s: %w", name, corrupt)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text names types of this program

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 	"unicode/utf8"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
@@ -156,11 +156,7 @@ func (s *Store) cancelKeys(ctx context.Context, all []CancelRequest) ([]Cancelli
 	var generations []int
 	unchanged := make(map[string]int, len(all))
 	for i, c := range all {
-		id, err := uuid.NewV7()
-		if err != nil {
-			return nil, fmt.Errorf("new id: %w", err)
-		}
-		ids = append(ids, id)
+		ids = append(ids, uuid.NewV7())
 		keys = append(keys, c.DedupeKey)
 		bookings = append(bookings, c.BookingID)
 		types = append(types, string(cmp.Or(c.Type, contract.TicketConfirmation)))

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"

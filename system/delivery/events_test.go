@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
@@ -46,7 +46,7 @@ func (b bench) events() []contract.MailEvent {
 		require.Equal(b.t, e.BookingID, key)
 		require.Equal(b.t, string(e.EventType), kind)
 		require.Equal(b.t, id.String(), e.EventID)
-		require.EqualValues(b.t, 7, id.Version())
+		require.EqualValues(b.t, 7, id[6]>>4, "the version")
 		return e, err
 	})
 	require.NoError(b.t, err)

@@ -4,8 +4,7 @@ import (
 	"context"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // This file has the statements by which a reader of the mail server's log ends or prolongs the wait for a retry.

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // A cancellation leaves a tombstone only under the keys that it names. A booking's other rows, such

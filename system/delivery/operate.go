@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/delivery/sendagain"
@@ -237,10 +237,7 @@ func (s *Store) sendAgain(ctx context.Context, key string, note bool) (Row, erro
 	if reason != "" {
 		return Row{}, &SendAgainRefused{DedupeKey: key, Reason: reason}
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return fail(err)
-	}
+	id := uuid.NewV7()
 	made, err := s.rows(ctx, sqlSendAgain, key, id, s.cfg.MaxAttempts, note)
 	if err != nil {
 		return fail(err)

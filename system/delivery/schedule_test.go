@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
@@ -86,7 +86,7 @@ func BenchmarkReceiptBesideHeldReminders(b *testing.B) {
 func timeReceipt(b *testing.B, s *Store) time.Duration {
 	ctx := b.Context()
 	began := time.Now()
-	requestReceipt(b, s, uuid.NewString())
+	requestReceipt(b, s, uuid.New().String())
 	rows, err := s.ScheduledBy(ctx, contract.Transactional, 500, time.Time{})
 	require.NoError(b, err)
 	require.Len(b, rows, 1)

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract/address"
@@ -199,9 +199,7 @@ func (s *Store) SuppressedKeys(ctx context.Context, keys []string) ([]string, er
 func (s *Store) InsertSuppressed(ctx context.Context, campaignID string, keys []string) (found []string, made int, err error) {
 	ids := make([]uuid.UUID, len(keys))
 	for i := range ids {
-		if ids[i], err = uuid.NewV7(); err != nil {
-			return nil, 0, fmt.Errorf("new id: %w", err)
-		}
+		ids[i] = uuid.NewV7()
 	}
 	res, err := s.db.Query(ctx, sqlInsertSuppressed, campaignID, binary(ids), keys, s.cfg.MaxAttempts)
 	if err == nil {

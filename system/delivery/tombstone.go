@@ -3,8 +3,7 @@ package delivery
 import (
 	"context"
 	"fmt"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/contract/address"
 )

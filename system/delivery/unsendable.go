@@ -4,8 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // sqlUnsendable finds the rows that are settled, or that their next claim would cancel or expire.

@@ -1,7 +1,8 @@
 package delivery
 
 import (
-	"github.com/google/uuid"
+	"uuid"
+
 	"github.com/jackc/pgx/v5/pgtype"
 )
 

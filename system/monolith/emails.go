@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
@@ -123,7 +123,7 @@ func (s *Service) commitClaims(ctx context.Context, ids []uuid.UUID) (won []deli
 		return nil
 	})
 	if err == nil {
-		s.unsure = uuid.Nil
+		s.unsure = uuid.Nil()
 	}
 	return won, err
 }
@@ -134,7 +134,7 @@ SELECT FROM notifications WHERE id = ANY($1::uuid[]) FOR SHARE`
 
 // giveBack ends the claims whose reply was lost.
 func (s *Service) giveBack(ctx context.Context) error {
-	if s.unsure == uuid.Nil {
+	if s.unsure == uuid.Nil() {
 		return nil
 	}
 	if _, err := s.pool.Exec(ctx, awaitClaimSQL, s.unsureRows); err != nil {
@@ -142,7 +142,7 @@ func (s *Service) giveBack(ctx context.Context) error {
 	}
 	err := s.emails.GiveBack(ctx, s.unsure)
 	if err == nil {
-		s.unsure = uuid.Nil
+		s.unsure = uuid.Nil()
 	}
 	return err
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -142,10 +142,7 @@ func (s *Service) commitOrder(ctx context.Context, id string, details contract.E
 
 // place runs the statement of an order. Outside a transaction, that commits it.
 func (s *Service) place(ctx context.Context, db delivery.DB, id string, details contract.EventData) (isNew bool, err error) {
-	emailID, err := uuid.NewV7() // ordered by time, so that new keys land on the same index pages
-	if err != nil {
-		return false, err
-	}
+	emailID := uuid.NewV7()                           // ordered by time, so that new keys land on the same index pages
 	notify := s.broker == nil && s.loop.Emails() == 0 // a busy process wakes only itself
 	tag, err := db.Exec(ctx, placeSQL, id, details,
 		emailID, key(id), "order:"+id, contract.TicketConfirmation, contract.Email, address.Trim(details.Recipient), s.cfg.MaxAttempts, notify)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -80,7 +80,7 @@ func (s *shop) cancelIn(tx pgx.Tx, key string, want send.Outcome) pgx.Tx {
 // sendAnother shows that monolithd works, and has looked at what was committed before.
 func (s *shop) sendAnother() {
 	s.t.Helper()
-	key := uuid.NewString()
+	key := uuid.New().String()
 	s.send(reset(key))
 	s.awaitState("request:"+key, "SENT")
 }
@@ -438,7 +438,7 @@ func TestSendRefusesADatabaseWithoutMonolithd(t *testing.T) {
 func TestSendWithAnotherRoleAndSearchPath(t *testing.T) {
 	t.Parallel()
 	s := startSending(t)
-	role := "refunds_" + strings.ReplaceAll(uuid.NewString(), "-", "")
+	role := "refunds_" + strings.ReplaceAll(uuid.New().String(), "-", "")
 	page, err := os.ReadFile("../../docs/system/send-from-go.md")
 	require.NoError(t, err)
 	_, grants, _ := strings.Cut(string(page), "```sql\n")

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -67,7 +67,7 @@ func newOperated(t *testing.T) *service {
 func (s *service) insert(t *testing.T, booking string, stale bool) {
 	t.Helper()
 	_, err := s.store.Insert(t.Context(), []delivery.NewRow{{
-		DedupeKey: contract.TicketKey(booking, 1), BookingID: booking, EventID: uuid.NewString(), Type: contract.TicketConfirmation,
+		DedupeKey: contract.TicketKey(booking, 1), BookingID: booking, EventID: uuid.New().String(), Type: contract.TicketConfirmation,
 		Channel: contract.Email, Recipient: "a@example.test", Payload: []byte("{}"), Generation: 1, Stale: stale,
 	}})
 	require.NoError(t, err)
@@ -93,7 +93,7 @@ func TestConfirmationsThatAreNotReplayed(t *testing.T) {
 	} {
 		key := contract.TicketKey(booking, 1)
 		body, err := json.Marshal(contract.Event{
-			EventID: uuid.NewString(), EventType: c.kind, Version: 1, OccurredAt: time.Now().Add(-c.age),
+			EventID: uuid.New().String(), EventType: c.kind, Version: 1, OccurredAt: time.Now().Add(-c.age),
 			BookingID: booking, Generation: 1, DedupeKey: key, Data: contract.EventData{Recipient: "a@example.test"},
 		})
 		require.NoError(t, err)

@@ -3,8 +3,7 @@ package notify
 import (
 	"context"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // marksPerGrace leaves time for a round of markUnacked to fail.

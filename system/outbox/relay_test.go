@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -287,7 +287,7 @@ func TestRecord(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	id := e.write(t, event(topic, "booking-1", "hello"))
-	require.Equal(t, uuid.Version(7), id.Version())
+	require.EqualValues(t, 7, id[6]>>4, "the version")
 	_, _ = start(t, fast(e.url, e.broker, "r"))
 	r := e.consume(t, topic, 1)[0]
 	require.Equal(t, "booking-1", string(r.Key))

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
 
@@ -30,10 +30,10 @@ VALUES ($1, $2, $3, $4, $5)`
 func Write(ctx context.Context, tx pgx.Tx, e Event) (uuid.UUID, error) {
 	id, args, err := e.row()
 	if err != nil {
-		return uuid.Nil, err
+		return uuid.Nil(), err
 	}
 	if _, err := tx.Exec(ctx, writeSQL, args...); err != nil {
-		return uuid.Nil, fmt.Errorf("write outbox: %s of %s: %w", e.Type, e.Key, err)
+		return uuid.Nil(), fmt.Errorf("write outbox: %s of %s: %w", e.Type, e.Key, err)
 	}
 	return id, nil
 }
@@ -43,7 +43,7 @@ func Write(ctx context.Context, tx pgx.Tx, e Event) (uuid.UUID, error) {
 func Queue(b *pgx.Batch, e Event) (uuid.UUID, error) {
 	id, args, err := e.row()
 	if err != nil {
-		return uuid.Nil, err
+		return uuid.Nil(), err
 	}
 	b.Queue(writeSQL, args...)
 	return id, nil
@@ -52,15 +52,12 @@ func Queue(b *pgx.Batch, e Event) (uuid.UUID, error) {
 // row makes the event's id and body.
 func (e Event) row() (uuid.UUID, []any, error) {
 	if e.Topic == "" || e.Key == "" || e.Type == "" || e.Body == nil {
-		return uuid.Nil, nil, errors.New("write outbox: topic, key, type and body are all needed")
+		return uuid.Nil(), nil, errors.New("write outbox: topic, key, type and body are all needed")
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return uuid.Nil, nil, fmt.Errorf("write outbox: %s of %s: %w", e.Type, e.Key, err)
-	}
+	id := uuid.NewV7()
 	body, err := e.Body(id)
 	if err != nil {
-		return uuid.Nil, nil, fmt.Errorf("write outbox: body of %s of %s: %w", e.Type, e.Key, err)
+		return uuid.Nil(), nil, fmt.Errorf("write outbox: body of %s of %s: %w", e.Type, e.Key, err)
 	}
 	return id, []any{id, e.Topic, e.Key, e.Type, body}, nil
 }

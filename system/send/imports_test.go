@@ -15,7 +15,7 @@ func TestImportsFewModules(t *testing.T) {
 	}
 	for _, module := range slices.Compact(slices.Sorted(strings.FieldsSeq(string(listed)))) {
 		isOfPgxOrGo := strings.HasPrefix(module, "github.com/jackc/") || strings.HasPrefix(module, "golang.org/x/")
-		if !isOfPgxOrGo && module != "mailproof" && module != "github.com/google/uuid" {
+		if !isOfPgxOrGo && module != "mailproof" {
 			t.Errorf("package send imports the module %s", module)
 		}
 	}

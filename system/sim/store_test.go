@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"

@@ -12,8 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/delivery/rowmodel"
 )

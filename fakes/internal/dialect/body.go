@@ -51,7 +51,7 @@ func (r *request) readJSON(body []byte, into any) *failure {
 			return r.invalid("Invalid type: the field %q must not be a JSON %s", wrong.Field, wrong.Found)
 		}
 		if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
-			err = corrupt // Go 1.27 wraps it in the names of Go types
+			err = corrupt // encoding/json wraps it in the names of Go types
 		}
 		return r.invalid("The request body is not valid JSON: %v", err)
 	}

@@ -4,8 +4,7 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"sync"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // Random makes ids: the same ones for the same seed and order of requests.

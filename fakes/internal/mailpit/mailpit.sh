@@ -13,7 +13,7 @@ if [ -z "${MAILPIT:-}" ]; then
   MAILPIT=$dir/conda/bin/mailpit
 fi
 cp clients/* "$dir"
-(cd "$dir" && npm install --prefix . --no-audit --no-fund --silent mailpit-api@2.1.0 mailhog@4.16.0)
+(cd "$dir" && npm install --prefix . --no-audit --no-fund --silent mailpit-api@2.3.0 mailhog@4.16.0)
 python3 -m venv "$dir/venv"
 "$dir/venv/bin/pip" install -q pytest-mailpit==0.4.1
 export MAILPIT MAILPIT_CLIENTS=$dir

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../../.."
 dir=$(mktemp -d)
 trap 'kill "${fake:-}" 2>/dev/null || true; rm -rf "$dir"' EXIT
 cp fakes/resendapi/sdks/check.mjs "$dir/"
-(cd "$dir" && npm install --no-audit --no-fund --silent "resend@${RESEND_VERSION:-6.45.0}")
+(cd "$dir" && npm install --no-audit --no-fund --silent "resend@${RESEND_VERSION:-6.51.3}")
 go build -o "$dir/mailproof" ./cmd/mailproof
 "$dir/mailproof" fake resend --listen 127.0.0.1:0 >"$dir/out" &
 fake=$!

@@ -12,8 +12,8 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 

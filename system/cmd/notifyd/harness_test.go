@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -318,7 +318,7 @@ func (p *place) produceRaw(key string, value []byte) {
 
 func (p *place) confirmed(booking string) contract.Event {
 	return contract.Event{
-		EventID: uuid.Must(uuid.NewV7()).String(), EventType: contract.BookingConfirmed, Version: 1, OccurredAt: time.Now(),
+		EventID: uuid.NewV7().String(), EventType: contract.BookingConfirmed, Version: 1, OccurredAt: time.Now(),
 		BookingID: booking, Generation: 1, DedupeKey: contract.TicketKey(booking, 1),
 		Data: contract.EventData{Recipient: booking + "@example.test", Name: "Anna", Event: "Concert", Seats: []string{"A1"}},
 	}

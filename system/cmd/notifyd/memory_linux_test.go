@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
@@ -89,7 +89,7 @@ func startMeasured(b *testing.B, program string, settings []string) (pid int) {
 	require.NoError(b, os.WriteFile(filepath.Join(templates, "scan.en.txt"), []byte(`{{define "subject"}}Scan{{end}}{{define "body"}}Attached.{{end}}`), 0o600))
 	settings = append(settings, "SMTP_ADDR="+server.Addr(), "TEMPLATES="+templates, "MAIL_FROM=shop@example.test", "HTTP_AUTH=loopback")
 	if service == "notifyd" {
-		stack, name := servers.Stack(b), uuid.NewString()
+		stack, name := servers.Stack(b), uuid.New().String()
 		require.NoError(b, stack.RabbitMQ().CreateVhost(b.Context(), name))
 		require.NoError(b, stack.Kafka().CreateTopic(b.Context(), name, 1))
 		settings = append(settings, "AMQP_URLS="+strings.Join(stack.RabbitMQ().URLs(name), ","), "MAIL_EVENTS_TOPIC=off",

@@ -49,8 +49,7 @@ func Punycode(address string) string {
 	if isASCII(domain) || !isASCII(local) {
 		return address
 	}
-	// The tables of Go 1.26 map the capital sharp s to "ss", which is another domain than that of Go 1.27 and of Canonical.
-	ascii, err := idna.Lookup.ToASCII(strings.ReplaceAll(domain, "ẞ", "ß"))
+	ascii, err := idna.Lookup.ToASCII(domain)
 	if err != nil {
 		return address
 	}

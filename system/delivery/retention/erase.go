@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -109,7 +109,7 @@ type traces struct {
 
 func findTraces(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o EraseOptions) (t traces, err error) {
 	keys := map[string]bool{}
-	for after := uuid.Nil; ; {
+	for after := uuid.Nil(); ; {
 		rows, err := store.Recipients(ctx, after, erasePage)
 		if err != nil {
 			return t, err

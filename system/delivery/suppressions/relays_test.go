@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
@@ -77,7 +77,7 @@ func (f *fixture) next(domains int) delivery.Row {
 func (f *fixture) sending() delivery.Row {
 	f.t.Helper()
 	made, err := f.store.Insert(f.t.Context(), []delivery.NewRow{{
-		DedupeKey: uuid.NewString(), BookingID: "b1", EventID: uuid.NewString(), Type: contract.TicketConfirmation, Channel: contract.Email,
+		DedupeKey: uuid.New().String(), BookingID: "b1", EventID: uuid.New().String(), Type: contract.TicketConfirmation, Channel: contract.Email,
 		Recipient: f.next(5).Recipient, Generation: 1,
 	}})
 	require.NoError(f.t, err)

@@ -3,8 +3,7 @@ package wakeup
 import (
 	"encoding/json"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
@@ -37,5 +36,5 @@ func chunk(rows []delivery.Row) amqp.Message {
 		c.NotificationIDs[i] = r.ID.String()
 	}
 	body, _ := json.Marshal(c) // strings always encode
-	return amqp.Message{Exchange: contract.Exchange, RoutingKey: contract.RoutingKeyChunk, ID: uuid.NewString(), Body: body}
+	return amqp.Message{Exchange: contract.Exchange, RoutingKey: contract.RoutingKeyChunk, ID: uuid.New().String(), Body: body}
 }

@@ -14,8 +14,7 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
@@ -46,7 +45,7 @@ func WithBody(t contract.MailType, body []byte, eventID string, attempts int) am
 	}
 	return amqp.Message{
 		Exchange: contract.Exchange, RoutingKey: contract.RoutingKey(t),
-		ID: uuid.NewString(), Headers: headers, Body: body,
+		ID: uuid.New().String(), Headers: headers, Body: body,
 	}
 }
 
@@ -95,7 +94,7 @@ func DeadLetter(r delivery.Row, reason string) amqp.Message {
 // original body.
 func Unreadable(t contract.MailType, body []byte, reason string) amqp.Message {
 	return amqp.Message{
-		Exchange: contract.ExchangeDLQ, RoutingKey: contract.RoutingKey(t), ID: uuid.NewString(),
+		Exchange: contract.ExchangeDLQ, RoutingKey: contract.RoutingKey(t), ID: uuid.New().String(),
 		Headers: map[string]any{contract.HeaderReason: clip(reason)}, Body: body,
 	}
 }

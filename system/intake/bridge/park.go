@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -59,7 +59,7 @@ var largePayload = []byte(`{"name":"` + strings.Repeat("x", 1500) + `"}`)
 // Works tests the database: it runs the bridge's statements for a dummy email and rolls back.
 func Works(ctx context.Context, pool *pgxpool.Pool, store *delivery.Store) error {
 	return parked.Works(ctx, pool, func(tx pgx.Tx) error {
-		id := "works:" + uuid.NewString()
+		id := "works:" + uuid.New().String()
 		_, err := store.On(tx).Insert(ctx, []delivery.NewRow{{
 			DedupeKey: id, BookingID: id, EventID: id, Type: contract.TicketConfirmation, Channel: contract.Email, Generation: 1,
 			Payload: largePayload,

@@ -22,7 +22,6 @@
 package campaign
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +32,8 @@ import (
 	"sync"
 	"time"
 	"unicode/utf8"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/contract"
@@ -307,7 +306,7 @@ func (in *intake) run(ctx context.Context) error {
 	if err := in.refusePurged(ctx); err != nil {
 		return err
 	}
-	in.began, _ = uuid.NewV7() // if it fails, so does the insert
+	in.began = uuid.NewV7()
 	lines, err := openLines(in.request, &in.notes)
 	if err != nil {
 		return err
@@ -415,8 +414,7 @@ const toCorrect = ". If the list only names it twice, there is nothing to do. To
 
 // madeHere reports whether a row was made while this call ran. It only chooses the words of a warning.
 func (in *intake) madeHere(id uuid.UUID) bool {
-	now, _ := uuid.NewV7()
-	return bytes.Compare(in.began[:], id[:]) < 0 && bytes.Compare(id[:], now[:]) < 0
+	return in.began.Compare(id) < 0 && id.Compare(uuid.NewV7()) < 0
 }
 
 // insert makes the rows that are missing. It returns the ids to mark, and the messages of all rows that need one.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -113,7 +113,7 @@ func (w *world) Insert(_ context.Context, rows []delivery.NewRow) ([]delivery.In
 		have, ok := w.rows[r.DedupeKey]
 		if !ok {
 			have = &delivery.Row{
-				ID: uuid.Must(uuid.NewV7()), DedupeKey: r.DedupeKey, Status: delivery.Pending, Recipient: r.Recipient, Payload: r.Payload, Type: r.Type,
+				ID: uuid.NewV7(), DedupeKey: r.DedupeKey, Status: delivery.Pending, Recipient: r.Recipient, Payload: r.Payload, Type: r.Type,
 				CampaignID: &r.CampaignID, EventID: &r.EventID, ExpiresAt: r.ExpiresAt, SendAfter: r.SendAfter,
 			}
 			w.rows[r.DedupeKey] = have

@@ -148,7 +148,7 @@ func (v *values) failure(err error) error {
 	return lastLine{&LineError{Line: v.nextLine(), Reason: fmt.Sprintf("entry %d: %v", v.entry, err)}}
 }
 
-// endsEarly also knows the syntax error that Go 1.27 gives for an end between two entries.
+// endsEarly also knows the syntax error that encoding/json gives for an end between two entries.
 func endsEarly(err error) bool {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return strings.Contains(syntax.Error(), "unexpected end")

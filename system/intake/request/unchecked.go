@@ -9,8 +9,8 @@ import (
 	"maps"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"mailproof/system/contract"
@@ -43,7 +43,7 @@ type Admission struct {
 func (a *Admission) Round(ctx context.Context) (left int, failed error) {
 	a.refusedBefore = a.refused
 	a.refused = map[uuid.UUID]delivery.Unfit{}
-	after := uuid.Nil
+	after := uuid.Nil()
 	for {
 		reading, cancel := context.WithTimeout(ctx, a.Service.cfg.Timeout)
 		rows, err := a.Service.cfg.Store.Unchecked(reading, after, uncheckedBatch)

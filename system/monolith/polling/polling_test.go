@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"

@@ -8,8 +8,8 @@ import (
 	"io"
 	"text/tabwriter"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
@@ -142,7 +142,7 @@ func BenchmarkIndexCost(b *testing.B) {
 func insert(b *testing.B, s *delivery.Store, n int, campaign string) uuid.UUID {
 	rows := make([]delivery.NewRow, n)
 	for i := range rows {
-		id := uuid.NewString()
+		id := uuid.New().String()
 		rows[i] = delivery.NewRow{
 			DedupeKey: "ticket:" + id, BookingID: id, EventID: id, Type: contract.TicketConfirmation, Channel: contract.Email,
 			Recipient: fmt.Sprintf("%.8s@example.test", id), Generation: 1,

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/system/contract"
@@ -87,7 +87,7 @@ func (q Query) spellings() []string {
 // Newest returns the ids of the newest messages, at most limit.
 func (q Query) Newest(ctx context.Context, db delivery.DB, limit int) ([]uuid.UUID, error) {
 	never := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
-	rows, _ := db.Query(ctx, SearchSQL, append([]any{never, uuid.Nil, limit}, q.Args()...)...) // CollectRows returns its error
+	rows, _ := db.Query(ctx, SearchSQL, append([]any{never, uuid.Nil(), limit}, q.Args()...)...) // CollectRows returns its error
 	ids, err := pgx.CollectRows(rows, func(r pgx.CollectableRow) (id uuid.UUID, err error) {
 		err = r.Scan(nil, &id)
 		return id, err

@@ -16,8 +16,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
@@ -349,7 +348,7 @@ func timeline(s Report) []Moment {
 // madeAt reads the time in a UUIDv7.
 func madeAt(event string) (time.Time, bool) {
 	id, err := uuid.Parse(event)
-	if err != nil || id.Version() != 7 {
+	if err != nil || id[6]>>4 != 7 { // the version
 		return time.Time{}, false
 	}
 	var ms int64

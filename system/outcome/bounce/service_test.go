@@ -17,8 +17,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
@@ -153,7 +153,7 @@ func (f *fixture) sending(name string) message {
 func (f *fixture) sendingAs(key, to string) message {
 	f.t.Helper()
 	made, err := f.Store.Insert(f.t.Context(), []delivery.NewRow{{
-		DedupeKey: key, BookingID: "b1", EventID: uuid.NewString(), Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: to, Generation: 1,
+		DedupeKey: key, BookingID: "b1", EventID: uuid.New().String(), Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: to, Generation: 1,
 	}})
 	require.NoError(f.t, err)
 	claim, err := f.Store.Claim(f.t.Context(), made[0].ID, uuid.New())

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 

@@ -8,8 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"

@@ -3,8 +3,8 @@ package postfixlog
 import (
 	"context"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/system/delivery"

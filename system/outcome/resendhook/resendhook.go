@@ -44,8 +44,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/contract/address"

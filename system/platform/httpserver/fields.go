@@ -26,7 +26,7 @@ func IgnoredFields[T any](fields map[string]json.RawMessage, unused ...string) (
 }
 
 // RefusedField returns the path of the error's field, or "" if the value is in no field. It leaves out the indexes of
-// lists, which Go 1.27 adds.
+// lists.
 func RefusedField(wrong *json.UnmarshalTypeError) string {
 	names := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
 		return strings.Trim(name, "0123456789") == ""

@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
@@ -184,11 +183,11 @@ func (s Syncer) read(ctx context.Context, deadLetters []DeadLetter) (rows map[uu
 func rowID(body []byte) uuid.UUID {
 	m, err := contract.DecodeMessage(body)
 	if err != nil {
-		return uuid.Nil
+		return uuid.Nil()
 	}
 	id, err := uuid.Parse(m.NotificationID)
 	if err != nil {
-		return uuid.Nil
+		return uuid.Nil()
 	}
 	return id
 }

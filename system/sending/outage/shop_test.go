@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
@@ -111,7 +111,7 @@ func (s *shop) look() {
 // email stores an email to name@example.test.
 func (s *shop) email(name string) uuid.UUID {
 	s.t.Helper()
-	key := uuid.NewString()
+	key := uuid.New().String()
 	rows, err := s.store.Insert(s.t.Context(), []delivery.NewRow{{
 		DedupeKey: key, EventID: key, Type: s.kind, Channel: s.kind.Channel(), Recipient: name + "@example.test", Generation: 1,
 	}})

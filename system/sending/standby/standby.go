@@ -14,8 +14,7 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/platform/retry"
@@ -95,7 +94,7 @@ func (s *spell) hasLasted(d time.Duration) bool { return !s.since.IsZero() && ti
 
 // New makes a watch without lanes.
 func New(cfg Config) *Watch {
-	return &Watch{cfg: cfg, roster: roster{store: cfg.Store, self: uuid.NewString()}}
+	return &Watch{cfg: cfg, roster: roster{store: cfg.Store, self: uuid.New().String()}}
 }
 
 // Add must be called before Run.

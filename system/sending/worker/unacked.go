@@ -3,8 +3,7 @@ package worker
 import (
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/platform/amqp"
 )

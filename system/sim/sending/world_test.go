@@ -2,6 +2,7 @@ package sending
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"net"
 	"slices"
@@ -10,8 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery/rowmodel"
@@ -123,7 +123,8 @@ func newWorld(t *testing.T, d defaults, s schedule) *world {
 	for _, g := range s.Customers {
 		for i := range g.Emails {
 			e := &email{mailType: g.Type, recipient: g.recipient(i), requested: g.At + time.Duration(i)*g.Every}
-			e.id = uuid.NewSHA1(uuid.Nil, []byte(e.recipient))
+			digest := sha256.Sum256([]byte(e.recipient))
+			e.id = uuid.UUID(digest[:16])
 			if g.CancelAfter > 0 && i%3 == 0 {
 				e.cancelled = e.requested + g.CancelAfter
 			}

@@ -32,7 +32,7 @@ type countedFile struct {
 type block struct {
 	counter, statements              int
 	line, column, endLine, endColumn int
-	// heading is the line of the counter, such as that of the block's "if" or "case". Since Go 1.27, the block itself
+	// heading is the line of the counter, such as that of the block's "if" or "case". The block itself
 	// begins only at its first statement.
 	heading int
 }
@@ -79,7 +79,7 @@ func shareCounters(annotated []byte, first int) (text []byte, blocks []block, er
 	text, table, ok := bytes.Cut(annotated, []byte("\nvar "+Name+" = struct {"))
 	positions, statements := positionPattern.FindAllSubmatch(table, -1), statementsPattern.FindAllSubmatch(table, -1)
 	if !ok || len(statements) != len(positions) || len(counterPattern.FindAll(text, -1)) != len(positions) {
-		return nil, nil, fmt.Errorf("the output of %q is not as in Go 1.26 and 1.27", "go tool cover")
+		return nil, nil, fmt.Errorf("the output of %q is not as in Go 1.27", "go tool cover")
 	}
 	for i, p := range positions {
 		columns := number(p[3])

@@ -65,8 +65,8 @@ func TestAKilledProcessKeepsItsCountersAndProcessesAddUp(t *testing.T) {
 		{File: "system/mail/a.go", Line: 14, Func: "main", Text: `case "never":`, Statements: 2},
 		{File: "system/mail/b.go", Line: 3, Func: "unused", Text: "func unused() {", Statements: 1},
 	}}}, code.Packages)
-	// The profile keeps the positions of "go tool cover", which include the braces only in Go 1.26.
-	require.Regexp(t, `mailproof/system/mail/b.go:(3.15,5.2|4.2,5.1) 1 0\n`, string(profile))
+	// The profile keeps the positions of "go tool cover", which leave out the braces.
+	require.Contains(t, string(profile), "mailproof/system/mail/b.go:4.2,5.1 1 0\n")
 }
 
 // A folder that has moved would drop out of the share without a word.

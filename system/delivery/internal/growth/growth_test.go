@@ -18,8 +18,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -172,7 +172,7 @@ func arrivals(ctx context.Context, store *delivery.Store, rate int) error {
 		rows := make([]delivery.NewRow, rate/10)
 		for i := range rows {
 			n++
-			id, event := uuid.NewString(), uuid.Must(uuid.NewV7()).String()
+			id, event := uuid.New().String(), uuid.NewV7().String()
 			rows[i] = delivery.NewRow{
 				DedupeKey: "ticket:" + id, BookingID: id, EventID: event, Type: contract.TicketConfirmation,
 				Channel: contract.Email, Recipient: id + "@example.test", Generation: 1,

@@ -1,5 +1,5 @@
 x-shop: &shop
-  image: python:3.13
+  image: python:3.15
   init: true
   volumes: [".:/shop"]
   working_dir: /shop
