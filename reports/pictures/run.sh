@@ -11,7 +11,7 @@ chromium=$(command -v "${CHROMIUM:-chromium}") || fail "Chromium is missing: ins
 
 dir=$(mktemp -d) fake= system=
 trap 'for pid in $fake $system; do kill "$pid" || true; done; wait; rm -rf "$dir"' EXIT
-npm install --prefix "$dir" --no-audit --no-fund --silent puppeteer-core@24
+npm install --prefix "$dir" --no-audit --no-fund --silent puppeteer-core@26
 cp reports/pictures/shoot.mjs "$dir"
 
 # "check" renders a copy of the run with today's templates.
