@@ -212,3 +212,18 @@ func TestARunWithoutItsOriginLeavesThePageAsItIs(t *testing.T) {
 		require.Equal(t, "the earlier page", page)
 	}
 }
+
+func TestABuildWithGosVersionStampIsNamedByItsCommit(t *testing.T) {
+	t.Parallel()
+	const commit = "0fb5c0980efd18ef0c9faf5de50c8223b24acf14"
+	for program, want := range map[string]string{
+		"mailproof v0.0.0-20270107235242-0fb5c0980efd " + commit + ", go1.27.5":                 "| 0fb5c098 |",
+		"mailproof v0.0.0-20270107235242-0fb5c0980efd+dirty " + commit + ", modified, go1.27.5": "| 0fb5c098, modified |",
+	} {
+		sum := complete("a", "16.4")
+		sum.Program = program
+		page, _ := pageOf(t, sum)
+		require.Contains(t, page, want)
+		require.NotContains(t, page, "v0.0.0")
+	}
+}

@@ -77,6 +77,9 @@ func readSections(dirs []string) ([]section, error) {
 // programPattern takes the commit out of "mailproof 6923240c, go1.26.8".
 var programPattern = regexp.MustCompile(`^mailproof (.+), go[^,]+$`)
 
+// versionStamp is what Go records in a clone: a pseudo-version, and the whole commit.
+var versionStamp = regexp.MustCompile(`^\S+ ([0-9a-f]{8})[0-9a-f]{32}`)
+
 func readRun(dir string) (*run, error) {
 	sum, err := summary.Read(dir)
 	if err != nil {
@@ -93,7 +96,7 @@ func readRun(dir string) (*run, error) {
 	case program == nil || program[1] == "(devel)":
 		return nil, fmt.Errorf("%s does not name its commit: run again after \"make build\" in a clone", dir)
 	}
-	return &run{Run: sum, Commit: program[1]}, nil
+	return &run{Run: sum, Commit: versionStamp.ReplaceAllString(program[1], "$1")}, nil
 }
 
 // Servers leaves out the name of Postgres' package, as in "15.18 (Debian 15.18-0+deb12u1)".
