@@ -187,9 +187,9 @@ def main():
                 table.append(f"| {fault[0]} | {'yes' if fault[1] else 'no'} | {' | '.join(cells)} |")
                 print(table[-1], flush=True)
         finally:
-            subprocess.run(["postfix", "-c", tmp / "postfix", "stop"], capture_output=True)
             fake.process.terminate()
             fake.process.wait()
+            subprocess.run(["postfix", "-c", tmp / "postfix", "stop"], capture_output=True)
     subprocess.run(["go", "run", "./internal/docgen/measured", "docs/fakes/smtp-clients.md"], input="\n".join(table).encode(), check=True)
 
 
