@@ -348,7 +348,10 @@ func timeline(s Report) []Moment {
 // madeAt reads the time in a UUIDv7.
 func madeAt(event string) (time.Time, bool) {
 	id, err := uuid.Parse(event)
-	if err != nil || id[6]>>4 != 7 { // the version
+	if err != nil {
+		return time.Time{}, false
+	}
+	if version := id[6] >> 4; version != 7 {
 		return time.Time{}, false
 	}
 	var ms int64
