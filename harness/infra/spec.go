@@ -35,3 +35,7 @@ func (s *Spec) MakeLogDir() (err error) {
 	}
 	return nil
 }
+
+// MaxSystems is how many systems under test the servers have room for, on a machine with so many cores. Most of them
+// only wait for a timer at any moment.
+func MaxSystems(cores int) int { return 4 * min(max(cores, 2), 8) }

@@ -29,7 +29,7 @@ func StartMonolith(ctx context.Context, cfg PipelineConfig) (*Monolith, error) {
 		return nil, errors.New("monolith: WakeUps need a Stack with RabbitMQ")
 	}
 	p, err := start(ctx, cfg, true, func(p *Pipeline) error {
-		if err := errors.Join(p.cfg.writeTemplates(), p.createDatabase(ctx, monolithDB)); err != nil {
+		if err := errors.Join(p.cfg.writeTemplates(), p.createDatabase(ctx, monolithDB, "")); err != nil {
 			return err
 		}
 		if cfg.WakeUps {

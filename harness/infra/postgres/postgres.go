@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"mailproof/harness/infra"
+	"mailproof/harness/infra/proctime"
 )
 
 // User is the superuser of every server.
@@ -35,13 +36,14 @@ func (s *Server) Version() string { return s.version }
 
 // Config is what postgresql.conf must hold beside addresses and paths.
 func Config() []string {
+	systems := infra.MaxSystems(proctime.Cores())
 	return []string{
 		// A system under test has a pool per process, and several processes.
-		"max_connections = 300",
-		// The run's evidence is read from the write-ahead log through logical slots.
+		fmt.Sprint("max_connections = ", 75*systems),
+		// The run's evidence is read from the write-ahead log through logical slots, one for each database.
 		"wal_level = logical",
-		"max_replication_slots = 32",
-		"max_wal_senders = 32",
+		fmt.Sprint("max_replication_slots = ", 4*systems),
+		fmt.Sprint("max_wal_senders = ", 4*systems),
 		"fsync = on",
 		"shared_buffers = '128MB'",
 		// In the data directory, and not in /dev/shm, where a killed server leaves it.

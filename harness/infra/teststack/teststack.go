@@ -4,10 +4,6 @@ package teststack
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -22,6 +18,7 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/guardian"
+	"mailproof/harness/infra/postgres"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/infra/setup"
 )
@@ -132,36 +129,14 @@ func (s *Shared) start() (err error) {
 	if pg == nil {
 		return nil
 	}
-	login, err := cheapLogin(pg.URL("postgres"))
-	if err != nil {
+	if err := postgres.Lighten(ctx, pg.URL("postgres")); err != nil {
 		return err
 	}
-	// A test's data need not outlive the machine.
-	err = s.exec(ctx, login, "ALTER SYSTEM SET fsync = off", "SELECT pg_reload_conf()", "CREATE DATABASE "+migrated)
+	err = s.exec(ctx, "CREATE DATABASE "+migrated)
 	if err != nil || s.Migrate == nil {
 		return err
 	}
 	return s.Migrate(ctx, pg.URL(migrated))
-}
-
-// cheapLogin returns a statement that stores the URL's password with one SCRAM iteration (RFC 5802,
-// section 3). The default of 4,096 costs each connection 18 ms under the race detector, and
-// Postgres 15 has no setting for it. The password is random, so it needs no stretching.
-func cheapLogin(url string) (string, error) {
-	config, err := pgx.ParseConfig(url)
-	if err != nil {
-		return "", err
-	}
-	sign := func(key []byte, text string) []byte {
-		mac := hmac.New(sha256.New, key)
-		_, _ = mac.Write([]byte(text))
-		return mac.Sum(nil)
-	}
-	salt, encode := rand.Text(), base64.StdEncoding.EncodeToString
-	salted := sign([]byte(config.Password), salt+"\x00\x00\x00\x01")
-	stored := sha256.Sum256(sign(salted, "Client Key"))
-	return fmt.Sprintf("ALTER ROLE CURRENT_USER PASSWORD 'SCRAM-SHA-256$1:%s$%s:%s'",
-		encode([]byte(salt)), encode(stored[:]), encode(sign(salted, "Server Key"))), nil
 }
 
 func (s *Shared) exec(ctx context.Context, statements ...string) error {
