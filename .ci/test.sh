@@ -58,6 +58,14 @@ select_tier() { # tier
   mapfile -t dirs < <(largest_first "${chosen[@]}")
 }
 
+# Tests wait much of their time, so more packages run than the machine has cores, as far as its free memory allows.
+at_a_time() { # packages for each core, MB for each package
+  local by_cores=$(($1 * $(nproc))) free_kb by_memory
+  free_kb=$(awk '$1 == "MemAvailable:" { print $2 }' /proc/meminfo)
+  by_memory=$((free_kb / 1024 / $2))
+  echo $((by_cores < by_memory ? by_cores : by_memory > 0 ? by_memory : 1))
+}
+
 # Go's cache of test results does not see what a child process compiles or runs, so no package uses it.
 # The long tests are left out, not skipped, so that the summary lists only what this machine cannot run.
 short_tests() { # packages at a time
@@ -67,13 +75,12 @@ short_tests() { # packages at a time
 listed=$("$GO" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' "${patterns[@]}") || exit
 mapfile -t all < <(grep . <<<"$listed")
 
-# Tests wait much of their time, so more run than a small machine has cores.
 if [ "$suite" = long ]; then
   dirs=()
   for dir in "${all[@]}"; do
     if grep -q '^func TestLong' "$dir"/*_test.go; then dirs+=("$dir"); fi
   done
-  go_on_dirs test -json -count=1 -run=^TestLong -p 4 "${flags[@]}"
+  go_on_dirs test -json -count=1 -run=^TestLong -p "$(at_a_time 2 1500)" "${flags[@]}"
   exit $failed
 fi
 
@@ -82,16 +89,16 @@ if [ "$suite" = unit ] && ((${#dirs[@]} == 0)); then
   echo "no package of \"${patterns[*]}\" has tests that run without servers: use \"make test\"" >&2
   exit 2
 fi
-short_tests 4
+short_tests "$(at_a_time 2 700)"
 if [ "$suite" = unit ]; then exit $failed; fi
 
 select_tier servers
-short_tests 4
+short_tests "$(at_a_time 2 700)"
 
 # A broker can miss its timeouts beside a compiler. So first compile the tests, and the programs with crash points
 # that they build.
 select_tier brokers
 go_on_dirs list -export -test >/dev/null
 go_on_dirs list -export -tags failpoint >/dev/null
-short_tests 2
+short_tests "$(at_a_time 1 2000)"
 exit $failed

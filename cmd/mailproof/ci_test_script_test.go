@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/fstest"
 
@@ -66,7 +67,7 @@ func TestMakeTestRunsThePackagesInTiers(t *testing.T) {
 		// In one piece, this text would put the present package among those with brokers.
 		"broker/a_test.go": {Data: []byte(startsServers + "infra.Spec{Kafka" + ": true}")},
 	}))
-	const allTiers = `^test -json .* pure\ntest .* database\n(list -export .* broker\n)+test .* -p 2 broker\n$`
+	const allTiers = `^test -json .* pure\ntest .* database\n(list -export .* broker\n)+test .* -p [1-9]\d* broker\n$`
 	for name, c := range map[string]struct {
 		suite, env, want string
 		exit             int
@@ -84,6 +85,28 @@ func TestMakeTestRunsThePackagesInTiers(t *testing.T) {
 			require.Regexp(t, c.want, string(out))
 			require.Equal(t, c.exit, cmd.ProcessState.ExitCode())
 		})
+	}
+}
+
+func TestMakeTestRunsMorePackagesOnMoreCores(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
+		".ci/test.sh":        {Data: []byte(read(t, ".ci/test.sh"))},
+		"go":                 {Data: []byte(goStandIn), Mode: 0o755},
+		"nproc":              {Data: []byte("#!/bin/sh\necho $CORES"), Mode: 0o755},
+		"awk":                {Data: []byte("#!/bin/sh\necho $FREE_KB"), Mode: 0o755},
+		"pure/a_test.go":     {},
+		"database/a_test.go": {},
+		"broker/a_test.go":   {},
+	}))
+	for machine, want := range map[string]string{
+		"CORES=2 FREE_KB=64000000": "-p 4 ", "CORES=16 FREE_KB=64000000": "-p 32 ", "CORES=16 FREE_KB=2200000": "-p 3 ", "CORES=2 FREE_KB=9": "-p 1 ",
+	} {
+		cmd := exec.CommandContext(t.Context(), "bash", filepath.Join(dir, ".ci/test.sh"), "unit", "./...")
+		cmd.Env = append(strings.Fields(machine), "PATH="+dir+":"+os.Getenv("PATH"), "GO=./go")
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		require.Contains(t, string(out), want, machine)
 	}
 }
 
