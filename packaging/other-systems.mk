@@ -11,7 +11,7 @@ build-image := docker build -t mailproof -f packaging/Dockerfile .
 # "mailproof test", which the demo runs, creates namespaces.
 privileges-demo := --cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt apparmor=unconfined
 common-flags := $(if $(SEED),--seed $(SEED)) $(ARGS)
-flags-chaos  := $(if $(SCENARIO)$(ARGS),$(addprefix --scenario ,$(SCENARIO)),--search-groups) $(common-flags)
+flags-chaos  := $(if $(QUICK_FLAG)$(SCENARIO)$(ARGS),$(QUICK_FLAG) $(addprefix --scenario ,$(SCENARIO)),--search-groups) $(common-flags)
 flags-gate   := $(addprefix --only ,$(ONLY)) $(common-flags)
 flags-search := $(addprefix --for ,$(FOR)) $(common-flags)
 flags-fuzz   := $(flags-search)

@@ -25,11 +25,14 @@ type Assertion struct {
 
 // String is one line of a terminal. The lines of all assertions align.
 func (a Assertion) String() string {
-	mark := "✗"
-	if a.Met {
-		mark = "✓"
+	return fmt.Sprintf("%s %-56s %8s  limit: %s", tickOrCross(a.Met), a.Name, a.Value, a.Limit)
+}
+
+func tickOrCross(isMet bool) string {
+	if isMet {
+		return "✓"
 	}
-	return fmt.Sprintf("%s %-56s %8s  limit: %s", mark, a.Name, a.Value, a.Limit)
+	return "✗"
 }
 
 // Assertions are what each result begins with. The counts are those of all variants and the search, marketing included.

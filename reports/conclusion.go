@@ -20,14 +20,21 @@ func Conclusion(s summary.Run) []string {
 	} else {
 		sentences = sumOfVariants(s)
 	}
-	if s.Search != nil && s.Search.Left {
-		sentences = append(sentences, "The search is unfinished: "+SearchLine(s.Search)+".")
-	} else if s.Search != nil {
-		sentences = append(sentences, "The search "+ended(s.Search.Verdict)+": "+SearchLine(s.Search)+".")
+	if s.Search != nil {
+		sentences = append(sentences, searchSentence(s.Search))
+	}
+	if s.Search != nil && !s.Search.Left {
 		sentences = append(sentences, searchOutcomes(s.Search)...)
 		sentences = append(sentences, notTried(s.Search)...)
 	}
 	return append(sentences, UserTemplatesNote(s)...)
+}
+
+func searchSentence(s *summary.Search) string {
+	if s.Left {
+		return "The search is unfinished: " + SearchLine(s) + "."
+	}
+	return "The search " + ended(s.Verdict) + ": " + SearchLine(s) + "."
 }
 
 // sumOfVariants is the conclusion of a run without a combined test. Its first sentence has the verdicts.
@@ -127,7 +134,7 @@ func price(s summary.Run, o verify.Outcomes) string {
 	add(o.Pending, "was", "were", "still pending.")
 	add(o.Discarded, "was", "were", "discarded by the provider.")
 	add(own+marketing, "is", "are", "UNKNOWN to the sender.")
-	add(o.Duplicates-o.Forbidden-o.Undecided, "duplicate", "duplicates", "arrived under at-least-once, which is that policy's price.")
+	add(provoked(o), "duplicate", "duplicates", "arrived under at-least-once, which is that policy's price.")
 	add(o.Undecided, "duplicate", "duplicates", "arrived that the machine was too busy to judge.")
 	return strings.Join(sentences, " ")
 }

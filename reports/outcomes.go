@@ -226,10 +226,10 @@ func quantity(n int, one, many string) string {
 	return number(n) + " " + plural.Word(n, one, many)
 }
 
-// VariantLine says what became of the variant's confirmed emails, marketing aside.
+// VariantLine says what became of the variant's confirmed emails, marketing included.
 func VariantLine(s summary.Scenario) string {
 	sum := withOutcomes(summary.Run{Scenarios: []summary.Scenario{s}})
-	o := sum.Scenarios[0].Outcomes
+	o := grandTotal(sum)
 	var parts []string
 	for _, c := range columns(sum) {
 		if c.of(o) > 0 {

@@ -28,7 +28,8 @@ func cancelRaces() runner.Scenario {
 		Load:       runner.Load{Baseline: 20, Bookings: 500, PerSecond: 25},
 		FaultNames: []string{"replies-late", faultCancelRejected},
 		Quiesce:    90 * time.Second,
-		Expect:     60 * time.Second,
+		Expect:     45 * time.Second,
+		RunsEarly:  true,
 		Adjust: func(p *runner.Plan, r *rand.Rand) {
 			for i := range p.DuringFaults {
 				if kind := i % 5; kind < 2 { // slow to be accepted, slow to be rejected temporarily

@@ -26,6 +26,7 @@ type Draw struct {
 func All(d Draw) []runner.Scenario {
 	return append(slices.Concat([]runner.Scenario{
 		wholeFlood(),
+		idempotentAPI(),
 		lostReply(),
 		reconcileLog(),
 		reconcilePostfixLog(),
@@ -70,16 +71,21 @@ func All(d Draw) []runner.Scenario {
 	}, providerLimits(), onMonolith(), kept()), crashes(d)...)
 }
 
-// ShortOf names the scenarios and variants of "make chaos": the combined test, T6.1 to T6.8 except T6.6 (marketing-flood), and
-// those that find defects which no other scenario finds. The search that follows them has the faults of the others. It
-// also kills workers under at-most-once, and loses replies under both policies without a key.
+// Ordered names the variants of the ordered experiment, which is what the requirements ask for. "make chaos QUICK=1"
+// runs only these.
+func Ordered() []string {
+	return []string{wholeFloodName + "/" + runner.DefaultPolicies().Name(), idempotentAPIName, "duplicate-events", "cancel-races"}
+}
+
+// ShortOf names the scenarios and variants of "make chaos": the ordered experiment, T6.2 to T6.5 and T6.8, and those that
+// find defects which no other scenario finds. The groups of the search have the faults of the others. They also kill
+// workers under at-most-once, and lose replies under each policy.
 func ShortOf(seed uint64) []string {
 	failover := []string{"idempotent", "at-most-once", "at-least-once"}[seed%3]
-	return []string{
-		wholeFloodName + "/" + runner.DefaultPolicies().Name(), "duplicate-events", "kill-mid-send/at-least-once", "smtp-rejects-all",
-		"permanent-errors", "queue-leader-lost", "lost-reply/idempotent", "lost-reply/idempotent-http", "dlq-replay",
-		"mail-server-down", "cancel-races", "provider-limits-short", "provider-failover/" + failover,
-	}
+	return append(Ordered(),
+		"kill-mid-send/at-least-once", "smtp-rejects-all", "permanent-errors", "queue-leader-lost", "dlq-replay",
+		"mail-server-down", "provider-limits-short", "provider-failover/"+failover,
+	)
 }
 
 // Short names the scenarios of which "make chaos" runs a variant.

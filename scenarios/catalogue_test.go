@@ -119,7 +119,7 @@ func TestMakeChaosRunsEachSpecifiedScenarioAndNoVariantThatTheGroupsRepeat(t *te
 		require.NotEmpty(t, variants[name], name)
 	}
 	require.Equal(t, []string{"at-least-once"}, variants["kill-mid-send"])
-	require.Equal(t, []string{"idempotent", "idempotent-http"}, variants["lost-reply"])
+	require.Equal(t, []string{"idempotent-http"}, variants[idempotentAPIName])
 }
 
 func TestAMistypedScenarioGetsTheNearestNames(t *testing.T) {

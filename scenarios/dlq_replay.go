@@ -32,7 +32,7 @@ func dlqReplay() runner.Scenario {
 		Load:       runner.Load{Baseline: 20, Bookings: 320, PerSecond: 40},
 		FaultNames: []string{faultReplays},
 		Quiesce:    90 * time.Second,
-		Expect:     70 * time.Second,
+		Expect:     25 * time.Second,
 		Alone:      true, // the replays are a burst that has a time limit
 	}
 	s.System.MaxAttempts, s.System.RetryDelays = 2, []time.Duration{time.Second}

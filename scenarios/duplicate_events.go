@@ -23,7 +23,8 @@ func duplicateEvents() runner.Scenario {
 		// The last events leave the outbox after the last confirmation: they must
 		// be duplicated too.
 		FaultsUntilSettled: true,
-		Expect:             30 * time.Second,
+		Expect:             20 * time.Second,
+		RunsEarly:          true,
 		FaultNames:         []string{"duplicate-records", "foreign-duplicate"},
 		Faults: func(env *runner.Env) []faults.Fault {
 			return []faults.Fault{

@@ -197,6 +197,7 @@ func GateScenarios(all []runner.Scenario, criteria []Criterion) []runner.Scenari
 		}
 		s := all[i]
 		s.RunsFirst = false // in a gate, it uses the time in which AC4 waits for its retries
+		s.RunsEarly = false
 		// Company excuses a missed time limit, so the variants of a scenario must not be company for each other.
 		s.Serial = true
 		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v runner.Variant) bool {

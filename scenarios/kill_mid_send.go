@@ -29,7 +29,7 @@ func killMidSend() runner.Scenario {
 		// Each kill waits for an email: the kills take longer than the 300 emails of the
 		// minimum.
 		Load:       runner.Load{Baseline: 30, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
-		Expect:     50 * time.Second,
+		Expect:     80 * time.Second,
 		Cost:       1, // each kill is a new start: two variants at once can overload two cores
 		Quiesce:    90 * time.Second,
 		FaultNames: []string{"kill-while-held", "kill-at-random"},

@@ -23,7 +23,7 @@ func mailServerDown() runner.Scenario {
 		System:     runner.FastSystem(),
 		Load:       runner.Load{Baseline: 30, Bookings: 300, PerSecond: 25},
 		FaultNames: []string{"mail-server-down", "kill-at-random"},
-		Expect:     45 * time.Second,
+		Expect:     25 * time.Second,
 		Faults: func(env *runner.Env) []faults.Fault {
 			var sum time.Duration
 			for _, d := range env.System.RetryDelays {

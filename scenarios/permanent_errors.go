@@ -33,7 +33,7 @@ func permanentErrors() runner.Scenario {
 		Adjust:      addressByResponse,
 		// An email with a temporary error must meet the same server again.
 		FaultsUntilSettled: true,
-		Expect:             35 * time.Second,
+		Expect:             25 * time.Second,
 		FaultNames:         []string{"refusals"},
 		Faults: func(env *runner.Env) []faults.Fault {
 			return []faults.Fault{refusalsOf(env, responses())}

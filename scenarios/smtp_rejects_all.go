@@ -30,7 +30,7 @@ func smtpRejectsAll(d Draw) runner.Scenario {
 		Quiesce:            fastRetriesQuiesce,
 		Load:               runner.Load{Bookings: 320, PerSecond: 40},
 		Adjust:             spreadOverDomains,
-		Expect:             45 * time.Second,
+		Expect:             35 * time.Second,
 		FaultsUntilSettled: true,
 		MeasureCPU:         true,
 		FaultNames:         []string{"refuse-rcpt"},

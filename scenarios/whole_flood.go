@@ -30,7 +30,7 @@ func wholeFlood() runner.Scenario {
 		FaultNames:     []string{runner.FaultFlood, runner.FaultReplyLost, runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring, runner.FaultCustomersCancel},
 		Checks:         append(wholeFloodChecks(runner.DefaultPolicies()), wholeFloodValidity()...),
 		ValidityChecks: wholeFloodValidity(),
-		Expect:         185 * time.Second,
+		Expect:         150 * time.Second,
 		Alone:          true,
 		RunsFirst:      true,
 	}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/runner"
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
@@ -31,6 +33,7 @@ type chaosFlags struct {
 	schedule   string
 	target     string
 	all        bool
+	quick      bool
 	resume     string
 	seed       uint64
 	list       bool
@@ -45,14 +48,13 @@ type chaosFlags struct {
 	verbose    bool
 	// searchGroups adds a search of each group of faults.
 	searchGroups bool
-	// simulated is what the simulation of "make chaos" has found.
-	simulated string
+	// simulationProgram is that of "make chaos", and simulation what it has found.
+	simulationProgram string
+	simulation        *simulation
 	// warnings name what the run ignores.
 	warnings []string
 	// decide completes the summary before it is saved for the last time. May be nil.
 	decide func(*summary.Run)
-	// atOnce replaces [variantsAtOnce] for variants that mostly wait.
-	atOnce int
 	// then runs after the scenarios, on the same servers. May be nil.
 	then afterScenarios
 	// command that runs it again, or some variants of it; nil: the chaos command.
@@ -60,7 +62,7 @@ type chaosFlags struct {
 }
 
 // afterScenarios may add to the summary of the run in dir.
-type afterScenarios func(ctx context.Context, on runner.Launcher, dir string, sum *summary.Run, show *progress) error
+type afterScenarios func(ctx context.Context, on *runner.InfraLauncher, dir string, sum *summary.Run, show *progress) error
 
 func chaosCommand(binary string) *cobra.Command {
 	var f chaosFlags
@@ -71,17 +73,19 @@ func chaosCommand(binary string) *cobra.Command {
 server that fails on purpose, saves the evidence, and evaluates it. The report is
 runs/latest/index.html.
 
-Without --scenario it runs the most important scenarios, and first whole-flood: 50,000 marketing
-emails beside tickets, with kills, lost replies and reordered cancellations. --all runs all except
-random-input ("mailproof fuzz") and the crash table ("mailproof crash-table").
+Without --scenario it runs the most important scenarios, and first the ordered experiment: 50,000
+marketing emails beside tickets, with kills, lost replies and reordered cancellations; kills and lost
+replies against an idempotent API; cancellation races; and duplicate events. --quick runs only that.
+--all runs all except random-input ("mailproof fuzz") and the crash table ("mailproof crash-table").
 A scenario runs once under each of its policies: these are its variants. Several variants
 run in parallel. One that has no verdict in a parallel run, for example because it missed a
 time limit, runs again alone. --search and --search-groups add a search on the same servers.
 --resume continues an interrupted run: it keeps the finished variants and runs the others
 with the same seed.`,
 		Example: `  mailproof chaos                               the most important scenarios
-  mailproof chaos --search-groups               the same, then each group of faults: as in "make chaos"
-  mailproof chaos --search 2m                   the same scenarios, then a search of two minutes
+  mailproof chaos --quick                       the ordered experiment alone
+  mailproof chaos --search-groups               the scenarios and each group of faults: as in "make chaos"
+  mailproof chaos --search 2m                   the scenarios, then a search of two minutes
   mailproof chaos --all                         all but random-input and the crash table
   mailproof chaos --resume runs/latest          resume an interrupted run
   mailproof chaos --scenario kill-mid-send      one scenario, under each of its policies
@@ -104,6 +108,9 @@ Tests of the harness itself. Each must end as invalid:
 			}
 			if f.list {
 				return listScenarios(cmd.OutOrStdout(), scenarios.All(scenarios.Draw{RealDelays: f.realDelays}))
+			}
+			if f.quick && cmd.Flags().Changed("schedule") {
+				return usage(errors.New("--quick runs the ordered experiment; leave out --schedule"))
 			}
 			if cmd.Flags().Changed("schedule") {
 				return f.runSchedule(cmd, binary)
@@ -128,6 +135,7 @@ Tests of the harness itself. Each must end as invalid:
 	flags.StringVar(&f.schedule, "schedule", "", "run your own scenario: the customers and faults in this file")
 	flags.StringVar(&f.target, "target", "pipeline", "pipeline (bookingd and notifyd), or monolith: the scenarios of monolithd, which need Postgres alone")
 	flags.BoolVar(&f.all, "all", false, "every scenario that is not marked \"only when named\"")
+	flags.BoolVar(&f.quick, "quick", false, "only the ordered experiment, as in \"make chaos QUICK=1\"")
 	flags.StringVar(&f.resume, "resume", "", "resume the interrupted run in this folder, with its flags and seed")
 	seedFlag(cmd, &f.seed, "seed of the workload and the faults (default: a new one)")
 	flags.BoolVar(&f.list, "list", false, "list the scenarios and stop")
@@ -137,8 +145,8 @@ Tests of the harness itself. Each must end as invalid:
 	flags.BoolVar(&f.noTraffic, "no-traffic", false, "self-test: no client makes an operation")
 	providerFlag(cmd, &f.provider)
 	flags.Var((*duration.Flag)(&f.search), "search", "after the scenarios, search for this long, as \"mailproof search\" does")
-	flags.BoolVar(&f.searchGroups, "search-groups", false, "after the scenarios, run each group of faults once, as \"mailproof search --groups\" does")
-	flags.StringVar(&f.simulated, "simulated", "", "the summary of a simulation, to repeat above that of this run; \"make chaos\" sets it")
+	flags.BoolVar(&f.searchGroups, "search-groups", false, "beside the scenarios, run each group of faults once, as \"mailproof search --groups\" does")
+	flags.StringVar(&f.simulationProgram, "simulation", "", "also run this program, the simulation of crashes; \"make chaos\" sets it")
 	verboseFlag(cmd, &f.verbose)
 	systemFlags(cmd, &f.overlay, &f.env)
 	return cmd
@@ -195,6 +203,7 @@ func (f chaosFlags) args(variants ...string) []string {
 	} else {
 		f.all, f.search = false, 0
 		f.searchGroups = false
+		f.quick = false
 	}
 	search := ""
 	if f.search > 0 {
@@ -203,7 +212,7 @@ func (f chaosFlags) args(variants ...string) []string {
 	if f.provider == provider.Auto {
 		f.provider = ""
 	}
-	return typed("--all", f.all, "--scenario", variants, "--real-delays", f.realDelays, "--disable-fault", f.disabled,
+	return typed("--all", f.all, "--quick", f.quick, "--scenario", variants, "--real-delays", f.realDelays, "--disable-fault", f.disabled,
 		"--no-traffic", f.noTraffic, "--provider", f.provider, "--overlay", f.overlay, "--env", f.env, "--search", search,
 		"--search-groups", f.searchGroups, "--seed", f.seed)
 }
@@ -211,6 +220,9 @@ func (f chaosFlags) args(variants ...string) []string {
 func (f chaosFlags) validate() error {
 	if f.all && len(f.scenarios) > 0 {
 		return errors.New("--all runs every scenario; leave out --scenario")
+	}
+	if f.quick && (f.all || len(f.scenarios) > 0) {
+		return errors.New("--quick runs the ordered experiment; leave out --all, --scenario and --target")
 	}
 	if f.search < 0 {
 		return fmt.Errorf("--search %s is negative", f.search)
@@ -236,7 +248,9 @@ func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) erro
 		return usage(err)
 	}
 	names := f.scenarios
-	if len(names) == 0 && !f.all {
+	if f.quick {
+		names = scenarios.Ordered()
+	} else if len(names) == 0 && !f.all {
 		names = scenarios.ShortOf(f.seed)
 	}
 	chosen, err := scenarios.Select(scenarios.All(scenarios.Draw{RealDelays: f.realDelays}), names)
@@ -247,27 +261,12 @@ func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) erro
 	if err := (&runner.Runner{Seed: f.seed, DisabledFaults: f.disabled}).CheckDisabledFaults(chosen); err != nil {
 		return usage(fmt.Errorf("--disable-fault: %w", err))
 	}
-	if f.searches() {
-		f.then = f.searchAfter(binary)
-	}
+	f.simulation = &simulation{}
 	_, err = runScenarios(ctx, binary, f, chosen, out)
 	return err
 }
 
 func (f chaosFlags) searches() bool { return f.search > 0 || f.searchGroups }
-
-// groupsExpected is how long the groups of faults take on two cores.
-const groupsExpected = 5 * time.Minute
-
-func (f chaosFlags) searchExpected() time.Duration {
-	if f.searchGroups {
-		return max(f.search, groupsExpected)
-	}
-	return f.search
-}
-
-// variantsAtOnce is how many variants run at a time, if the machine has room.
-const variantsAtOnce = 4
 
 // runScenarios runs them on infrastructure of their own, writes the report, and returns
 // the run's folder, "" when nothing was run.
@@ -294,15 +293,14 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []runner
 	show.warn(f.warnings)
 	show.line("seed %d, evidence in %s", f.seed, dir)
 	show.line("the same again: %s", f.again(binary))
-	if f.resume == "" {
-		show.line("on an idle machine this takes about %.0f min", max(1, (expected(chosen)+f.searchExpected()).Minutes()))
-	}
+	capacity := queue.ThisMachine()
 	show.changingStep(show.starting)
 	infra, err := runner.StartInfra(ctx, runner.InfraConfig{
 		LogDir: filepath.Join(dir, "nodes"), Provider: f.provider, Overlay: f.overlay, Env: f.env,
 		Monolith:   scenarios.NeedPostgresOnly(chosen),
 		SameSystem: soFar.System, Progress: show.Server,
-		NoJoinDelay: f.searchGroups, // each group starts the system anew
+		NoJoinDelay:  f.searchGroups || f.quick, // each variant and group starts the system anew
+		LightServers: f.searchGroups && paysForLightServers(capacity),
 	})
 	if err != nil {
 		show.end()
@@ -330,12 +328,11 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []runner
 	}
 	r := runner.Runner{
 		Launcher: infra, Checks: scenarios.Checks, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
-		Parallel: cmp.Or(f.atOnce, variantsAtOnce), Cores: runner.MachineCores(), Room: runner.MachineHasRoom, Earlier: soFar,
+		Queue: queue.New(capacity), Earlier: soFar,
 		Save:  func(sum summary.Run) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,
 	}
-	show.changingStep(show.variants)
-	sum, err := r.Run(ctx, chosen)
+	sum, err := f.runQueue(ctx, binary, &r, infra, chosen, show)
 	if err == nil && f.then != nil {
 		err = f.then(ctx, infra, dir, &sum, show)
 	}
@@ -343,6 +340,37 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []runner
 	r.Save(sum) // a second Ctrl-C may come while the servers stop
 	err = errors.Join(err, show.stopServers(ctx, infra))
 	return dir, errors.Join(report(dir, sum), err)
+}
+
+// runQueue runs the variants, and the search and the simulation where the flags ask for them, in one queue.
+func (f chaosFlags) runQueue(ctx context.Context, binary string, r *runner.Runner, on *runner.InfraLauncher, chosen []runner.Scenario, show *progress) (summary.Run, error) {
+	var beside sync.WaitGroup
+	var searched *chaosSearch
+	if f.searches() && r.Earlier.Search.Left { // else a resumed run has it
+		searched = f.newSearch(binary, on, r.Queue, r.Dir, show)
+	}
+	// A search for a duration would spend its time on waiting for the variants.
+	searchesBeside := searched != nil && f.search == 0
+	r.Queued = func() {
+		show.follow(r.Queue)
+		if searchesBeside {
+			beside.Go(func() { searched.run(ctx) })
+		}
+		if f.simulationProgram != "" {
+			beside.Go(func() { *f.simulation = simulate(ctx, r.Queue, f.simulationProgram, f.seed, r.Dir) })
+		}
+	}
+	sum, err := r.Run(ctx, chosen)
+	variantsEnded := time.Now()
+	beside.Wait()
+	if searched != nil && !searchesBeside && err == nil {
+		searched.run(ctx)
+	}
+	if searched != nil {
+		err = cmp.Or(searched.finish(ctx, &sum), err)
+	}
+	sum.Seconds += time.Since(variantsEnded).Round(time.Millisecond).Seconds()
+	return sum, err
 }
 
 // folder returns the run's folder, a new one or that of the run to resume, and what

@@ -151,7 +151,7 @@ func runCrashTable(ctx context.Context, binary string, f crashTableFlags, table 
 		fmt.Fprintln(out, "nothing to run")
 		return "", nil
 	}
-	run := chaosFlags{seed: f.seed, out: f.out, verbose: f.verbose, atOnce: 6, command: func(...string) string { return f.again(binary) }}
+	run := chaosFlags{seed: f.seed, out: f.out, verbose: f.verbose, command: func(...string) string { return f.again(binary) }}
 	return runScenarios(ctx, binary, run, chosen, out)
 }
 

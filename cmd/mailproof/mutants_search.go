@@ -120,7 +120,7 @@ func (s *searcher) run(ctx context.Context, all []defect) (err error) {
 	show.step("building the mutants and searching for them")
 	s.out = show
 	if s.flags.quick {
-		err = s.each(ctx, all, schedulesAtOnce(), s.tryLikely)
+		err = s.each(ctx, all, search.AtOnce(), s.tryLikely)
 	}
 	// A search runs several schedules at a time.
 	return errors.Join(err, s.each(ctx, all, 1, s.searchFor), show.stopServers(ctx, s.infra))
@@ -226,7 +226,9 @@ func (s *searcher) planted(ctx context.Context, d defect, dir string, r *searchR
 		return fmt.Errorf("with its defect: %w", err)
 	}
 	on := search.New(infra)
-	on.Dir, on.Seed, on.Monolith, on.Parallel = dir, s.flags.seed, d.monolith, schedulesAtOnce()
+	on.Dir = dir
+	on.Seed = s.flags.seed
+	on.Monolith = d.monolith
 	on.Coverage, on.CoverageFile = search.Coverage{}, filepath.Join(dir, "coverage.json")
 	err = errors.Join(use(on), stopInfra(ctx, infra))
 	if d.change != nil {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -19,10 +20,12 @@ import (
 
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/runner"
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
 	"mailproof/reports"
+	"mailproof/scenarios/search"
 )
 
 const (
@@ -109,7 +112,10 @@ type progress struct {
 	printed     time.Time
 	servers     map[string]string // that are not ready, and their state
 	running     []*variantProgress
-	done, total int // variants
+	done, total int         // variants
+	orderedLeft int         // variants of the ordered experiment
+	ordered     summary.Run // its results so far
+	search      searchProgress
 	drawn       int // live lines on the screen
 }
 
@@ -123,6 +129,9 @@ func newProgress(out io.Writer, chosen []runner.Scenario) *progress {
 	p := &progress{out: out, screen: terminal(out), began: time.Now(), printed: time.Now(), servers: map[string]string{}}
 	for _, s := range chosen {
 		p.total += len(s.Variants)
+		if reports.IsOrdered(s.Name) {
+			p.orderedLeft += len(s.Variants)
+		}
 	}
 	p.doing, p.end = p.starting, func() {}
 	return p
@@ -185,8 +194,39 @@ func (p *progress) starting() string {
 	}
 }
 
-// variants is the step in which they run.
-func (p *progress) variants() string { return fmt.Sprintf("%d of %d variants done", p.done, p.total) }
+// follow begins the step in which the jobs of a queue run.
+func (p *progress) follow(q *queue.Queue) {
+	p.changingStep(func() string {
+		var parts []string
+		if p.total > 0 {
+			parts = append(parts, fmt.Sprintf("%d of %d variants", p.done, p.total))
+		}
+		if text := p.search.String(); text != "" {
+			parts = append(parts, text)
+		}
+		return timeLeft(max(q.Left(), time.Until(p.search.until))) + "; done: " + strings.Join(parts, ", ")
+	})
+}
+
+// searchUntil says until when the search starts new schedules.
+func (p *progress) searchUntil(end time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.search = searchProgress{until: end}
+}
+
+// Search comes before and after each schedule.
+func (p *progress) Search(now search.Progress) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now.Last != p.search.Last {
+		p.detailLocked("undecided %s", visible.Text(now.Last))
+	}
+	if now.Schedules != p.search.Schedules {
+		p.detailLocked("%d schedules, %d emails, %d faults; %d of %d moments visited", now.Schedules, now.Emails, now.Faults, now.Visited, now.Of)
+	}
+	p.search.Progress = now
+}
 
 // Server shows the state of a server that is starting.
 func (p *progress) Server(server, state string) {
@@ -222,6 +262,9 @@ func (p *progress) Status(s runner.Status) {
 			r.printed = time.Now()
 			p.lineLocked("%s: %s", r.id, visible.Text(describe(s, true)))
 		}
+		if s.Provisional != nil && r.status.Provisional == nil {
+			p.lineLocked("%s", provisionalLine(*s.Provisional))
+		}
 		r.status = s
 	}
 }
@@ -240,25 +283,26 @@ func (p *progress) Done(r summary.Scenario) {
 	default:
 		p.done++
 		p.lineLocked("[%d/%d] %s %s, %.0f s: %s", p.done, p.total, p.screen.paint(r.Verdict), id, r.Seconds, reports.VariantLine(r))
-		p.showAssertions(r)
+		p.showOrdered(r)
 	}
 }
 
-// showAssertions prints at once the result of a variant that limits the p95 of all tickets, unless the last screen follows.
-func (p *progress) showAssertions(r summary.Scenario) {
-	if r.P95 == nil || r.P95.Only != "" || p.done == p.total {
+// showOrdered prints the verdict of the ordered experiment after its last variant, unless the last screen follows.
+func (p *progress) showOrdered(r summary.Scenario) {
+	if !reports.IsOrdered(r.Name) {
 		return
 	}
-	sum := summary.Run{Scenarios: []summary.Scenario{r}}
-	for _, a := range reports.Assertions(sum) {
-		p.lineLocked("  %s", a)
+	p.ordered.Scenarios = append(p.ordered.Scenarios, r)
+	p.ordered.Verdict = verify.Worse(cmp.Or(p.ordered.Verdict, verify.Pass), r.Verdict)
+	p.orderedLeft--
+	isLast := p.done == p.total && p.search.GroupsLeft == 0
+	clauses := reports.Clauses(p.ordered)
+	if p.orderedLeft > 0 || isLast || len(clauses) == 0 {
+		return
 	}
-	sentences := reports.Conclusion(sum)
-	if reports.CombinedTest(sum) < 0 {
-		sentences = sentences[1:] // the first is only the verdict
-	}
-	for _, sentence := range sentences {
-		p.lineLocked("  %s", sentence)
+	p.lineLocked("%s the ordered experiment; further faults follow", p.screen.paint(p.ordered.Verdict))
+	for _, c := range clauses {
+		p.lineLocked("%s", c)
 	}
 }
 
@@ -273,9 +317,11 @@ func (p *progress) refresh() {
 		return
 	}
 	text := p.doing()
-	if len(p.running) > 0 {
+	if n := len(p.running) + len(p.search.Running); len(p.running) > 0 {
 		oldest := p.running[0]
-		text += fmt.Sprintf(", %d running; %s: %s", len(p.running), oldest.id, phaseWords(oldest.status.Phase))
+		text += fmt.Sprintf("; %d running, first %s: %s", n, oldest.id, visible.Text(describe(oldest.status, false)))
+	} else if n > 0 {
+		text += "; running: " + strings.Join(p.search.Running, ", ")
 	}
 	p.announced = true
 	p.lineLocked("%s", text)
@@ -326,6 +372,9 @@ func (p *progress) draw() {
 	}
 	for _, r := range p.running {
 		lines = append(lines, fmt.Sprintf("       %-*s %5s  %s", names, r.id, minutes(time.Since(r.began)), describe(r.status, false)))
+	}
+	for _, schedule := range p.search.Running {
+		lines = append(lines, "       "+schedule)
 	}
 	if p.screen.height > 0 {
 		lines = lines[:min(len(lines), p.screen.height)]

@@ -11,11 +11,10 @@ import (
 	"time"
 
 	"mailproof/harness/runner"
-	"mailproof/scenarios"
+	"mailproof/internal/plural"
+	"mailproof/loadgen"
+	"mailproof/scenarios/search"
 )
-
-// startExpected is how long the brokers take to start on two cores.
-const startExpected = 40 * time.Second
 
 // phaseWords says what a variant does in a phase.
 func phaseWords(phase string) string {
@@ -45,24 +44,38 @@ func describe(s runner.Status, verbose bool) string {
 	return strings.Join(words, ", ")
 }
 
-// expected estimates how long the scenarios take on an idle machine.
-func expected(chosen []runner.Scenario) time.Duration {
-	var shared, longest, alone, waits, start time.Duration
-	for _, s := range chosen {
-		switch all := s.Expect * time.Duration(len(s.Variants)); {
-		case s.Alone || s.Exclusive:
-			alone += all
-		case s.Waits:
-			waits = max(waits, s.Expect)
-		default:
-			shared, longest = shared+all, max(longest, s.Expect)
-		}
+// searchProgress is the state of a search, and until when it starts new schedules.
+type searchProgress struct {
+	search.Progress
+	until time.Time // zero without a search
+}
+
+// String says how much is done, and is "" without a search.
+func (s searchProgress) String() string {
+	switch {
+	case s.until.IsZero():
+		return ""
+	case s.GroupsLeft > 0:
+		return fmt.Sprintf("%d of %d groups", s.Groups-s.GroupsLeft, s.Groups)
 	}
-	if !scenarios.NeedPostgresOnly(chosen) {
-		start = startExpected
+	return fmt.Sprintf("%d schedules with %d emails and %d faults", s.Schedules, s.Emails, s.Faults)
+}
+
+// timeLeft is as vague as the estimate.
+func timeLeft(d time.Duration) string {
+	const step = 10 * time.Second
+	return "about " + minutes(max(d.Round(step), step)) + " left"
+}
+
+// provisionalLine gives what a variant knows when its campaign is through.
+func provisionalLine(p runner.Provisional) string {
+	p95 := "not known yet"
+	if p.P95 != loadgen.Never {
+		p95 = p.P95.Round(time.Millisecond).String()
 	}
-	atOnce := min(variantsAtOnce, max(1, 1.3*runner.MachineCores()))
-	return start + max(max(time.Duration(float64(shared)/atOnce), longest)+alone, waits)
+	return fmt.Sprintf("provisional, before any check: %d of %d marketing emails and %d of %d tickets have arrived, with %s; the tickets' p95 is %s",
+		p.Marketing.Arrived, p.Marketing.Expected, p.Tickets.Arrived, p.Tickets.Expected,
+		plural.Count(p.Marketing.Duplicates+p.Tickets.Duplicates, "duplicate"), p95)
 }
 
 // minutes writes a duration as 3:07.

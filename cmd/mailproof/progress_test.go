@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/runner"
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
@@ -31,7 +32,9 @@ func logOfARun(t *testing.T, verbose bool) string {
 		p.Server("kafka", "starting")
 		p.Server("postgres", "ready after 1 s")
 		time.Sleep(15 * time.Second)
-		p.changingStep(p.variants)
+		q := queue.New(queue.Capacity{})
+		require.NoError(t, q.Add(queue.Job{Takes: 75 * time.Second})[0].Wait(t.Context()))
+		p.follow(q)
 		p.Begin(2, 2, s, s.Variants[0])
 		for range 75 {
 			p.Status(runner.Status{Scenario: s.Name, Policy: "at-most-once", Phase: "faults", Confirmed: 1456, Bookings: 6020})
@@ -47,9 +50,9 @@ func logOfARun(t *testing.T, verbose bool) string {
 func TestProgressInALogNamesSilentStepsAndFinishedVariants(t *testing.T) {
 	t.Parallel()
 	require.Regexp(t, `^ 0:10  building the system; starting kafka
- 0:20  0 of 2 .*kill/at-most-once.*
- 0:50  0 of 2 .*
- 1:20  0 of 2 .*
+ 0:20  about 1:10 left.* 0 of 2 .*kill/at-most-once.* 1456 booked.*
+ 0:50  about 0:40 left.*
+ 1:20  about 0:10 left.*
  1:30  \[1/2\] PASS kill/at-most-once.* 7 delivered, 2 alerted
  1:40  removing data
 $`, logOfARun(t, false))

@@ -76,12 +76,12 @@ func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers strin
 			run.warnings = append(run.warnings, "--"+flag+" is ignored, because the schedule says what runs")
 		}
 	}
-	run.then = func(ctx context.Context, on runner.Launcher, dir string, sum *summary.Run, show *progress) error {
+	run.then = func(ctx context.Context, on *runner.InfraLauncher, dir string, sum *summary.Run, show *progress) error {
 		if !f.shrinkSchedule || sum.Verdict != verify.Fail {
 			return nil
 		}
 		s, result := search.New(on), sum.Scenarios[0]
-		s.Dir, s.Parallel = dir, schedulesAtOnce()
+		s.Dir = dir
 		found := &search.Found{Schedule: schedule, Result: result, Dir: filepath.Join(dir, result.Dir), Failed: 1, Runs: 1}
 		show.step(shrinkingStep)
 		story, err := shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })

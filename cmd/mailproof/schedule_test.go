@@ -14,7 +14,6 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/harness/runner"
-	"mailproof/scenarios"
 )
 
 func TestAnEnvThatNoServiceReadsGetsAWarning(t *testing.T) {
@@ -69,11 +68,4 @@ func TestAScheduleWithAFaultForApplicationsIsRefusedWithItsOwner(t *testing.T) {
 	require.ErrorContains(t, load("replies-lost"), `only in "mailproof test"; use "reply-lost" instead`)
 	require.ErrorContains(t, load("killed-at-random"), `only in "mailproof test"; use "mail-service-killed" instead`)
 	require.ErrorContains(t, load("reply-lots"), `no fault is called "reply-lots"`)
-}
-
-func TestTheWholeFloodsResultIsPrintedAtOnce(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	newProgress(&out, scenarios.All(scenarios.Draw{})).Done(passedRun(t, scenarios.ShortOf(7)).Scenarios[0])
-	require.Regexp(t, `(?s)whole-flood/default-policies.*claimed and sent after the cancellation was stored +0.*p95 of 1,100 timed tickets +700 ms +limit: below 5 s`, out.String())
 }

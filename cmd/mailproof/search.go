@@ -9,7 +9,6 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +17,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/runner"
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
@@ -25,8 +25,8 @@ import (
 	"mailproof/scenarios/search"
 )
 
-// schedulesAtOnce is how many schedules run in parallel. A run mostly waits, and needs 0.6 cores on average.
-func schedulesAtOnce() int { return min(3, max(1, int(runner.MachineCores()/0.59))) }
+// paysForLightServers reports whether a second set of servers leaves the machine room for several runs at a time.
+func paysForLightServers(capacity queue.Capacity) bool { return capacity.Jobs >= 4 }
 
 // shrinkFor is the default of --shrink.
 const shrinkFor = 5 * time.Minute
@@ -181,6 +181,7 @@ func runSearch(ctx context.Context, binary string, f searchFlags, out io.Writer)
 	show.line("seed %d, %s, folder %s", f.seed, f.extent(), dir)
 	cfg := runner.InfraConfig{LogDir: filepath.Join(dir, "nodes"), Progress: show.Server, Monolith: f.target == monolith, Overlay: f.overlay, Env: f.env}
 	cfg.NoJoinDelay = true // each schedule starts the system anew
+	cfg.LightServers = f.groups && paysForLightServers(queue.ThisMachine())
 	var code *countedCode
 	if f.coverage {
 		show.step("adding counters to the source")
@@ -258,36 +259,61 @@ func (f searchFlags) folder() (string, error) {
 }
 
 // search searches on servers that run already. The result is whole also after an error.
-func (f searchFlags) search(ctx context.Context, binary string, on runner.Launcher, dir string, coverage search.Coverage, show *progress) (*summary.Search, error) {
-	began := time.Now()
+func (f searchFlags) search(ctx context.Context, binary string, on *runner.InfraLauncher, dir string, coverage search.Coverage, show *progress) (*summary.Search, error) {
+	s := f.newSearch(on, dir, coverage, show)
+	show.follow(s.Queue)
+	return f.conclude(ctx, binary, s, f.run(ctx, s, show), show)
+}
+
+func (f searchFlags) newSearch(on *runner.InfraLauncher, dir string, coverage search.Coverage, show *progress) *search.Search {
 	s := search.New(on)
 	s.Monolith = f.target == monolith
 	s.EveryGroup = f.groups
 	s.AlsoMonolith = f.alsoMonolith
-	s.Dir, s.Seed, s.Parallel, s.Coverage, s.CoverageFile = dir, f.seed, schedulesAtOnce(), coverage, f.coverageFile()
-	var last atomic.Pointer[search.Progress]
-	last.Store(&search.Progress{})
-	s.Progress = func(p search.Progress) {
-		if p.Last != last.Swap(&p).Last {
-			show.detail("undecided %s", visible.Text(p.Last))
-		}
-		show.detail("%d schedules, %d emails, %d faults; %d of %d moments visited", p.Schedules, p.Emails, p.Faults, p.Visited, p.Of)
-	}
-	show.changingStep(func() string { return searching(*last.Load(), f.length-time.Since(began)) })
+	s.Dir = dir
+	s.Seed = f.seed
+	s.Coverage = coverage
+	s.CoverageFile = f.coverageFile()
+	s.Progress = show.Search
+	return s
+}
+
+// searchEnd is how [search.Search.Run] has ended.
+type searchEnd struct {
+	found *search.Found
+	err   error
+	// wasInterrupted is false if an interrupt came only after the end.
+	wasInterrupted bool
+	took           time.Duration
+}
+
+func (f searchFlags) run(ctx context.Context, s *search.Search, show *progress) searchEnd {
+	began := time.Now()
+	show.searchUntil(began.Add(f.length))
 	found, err := s.Run(ctx, f.length)
-	result := s.Report()
-	switch {
-	case found != nil:
+	if found != nil {
 		show.line("%s fails on %s: %s", found.Check(), search.Target(found.Schedule), found.Schedule)
+	}
+	return searchEnd{found: found, err: err, wasInterrupted: ctx.Err() != nil, took: time.Since(began)}
+}
+
+// conclude shrinks the schedule that fails, for which it needs the servers alone.
+func (f searchFlags) conclude(ctx context.Context, binary string, s *search.Search, end searchEnd, show *progress) (*summary.Search, error) {
+	began := time.Now()
+	result := s.Report()
+	err := end.err
+	switch {
+	case end.found != nil:
 		var shrinking error
-		result.Story, shrinking = f.story(ctx, s, found, show)
-		result.Command, err = f.scheduleCommand(binary, filepath.Join(dir, "found", search.FileName)), errors.Join(err, shrinking)
-	case ctx.Err() != nil:
+		result.Story, shrinking = f.story(ctx, s, end.found, show)
+		result.Command = f.scheduleCommand(binary, filepath.Join(s.Dir, "found", search.FileName))
+		err = errors.Join(err, shrinking)
+	case end.wasInterrupted:
 		result.Verdict, result.Reason, result.Left = verify.Worse(result.Verdict, verify.Undecided), "it was interrupted", true
 	case err != nil:
 		result.Verdict, result.Reason = verify.HarnessError, err.Error()
 	}
-	result.Seconds = time.Since(began).Seconds()
+	result.Seconds = (end.took + time.Since(began)).Seconds()
 	return &result, errors.Join(err, context.Cause(ctx))
 }
 
@@ -300,58 +326,6 @@ func (f searchFlags) story(ctx context.Context, s *search.Search, found *search.
 	}
 	show.step(shrinkingStep)
 	return shrink(ctx, s, found, f.shrink, func(text string) { show.line("%s", text) })
-}
-
-// searching is the step of a search. Schedules that have begun run on after its time.
-func searching(p search.Progress, left time.Duration) string {
-	text := fmt.Sprintf("searching: %d schedules done, %d emails, %d faults; ", p.Schedules, p.Emails, p.Faults)
-	if p.GroupsLeft > 0 {
-		return text + fmt.Sprintf("groups of faults left: %d", p.GroupsLeft)
-	}
-	if left < time.Second {
-		return text + "waiting for the last schedules"
-	}
-	return text + "new ones start for another " + minutes(left)
-}
-
-// searchedServices are those that the groups start besides the services of the scenarios.
-func (f chaosFlags) searchedServices() []string {
-	if f.searchGroups {
-		return servicesOf(monolith)
-	}
-	return nil
-}
-
-// searchAfter returns what "chaos --search" does after the scenarios, whatever their verdict is.
-func (f chaosFlags) searchAfter(binary string) afterScenarios {
-	return func(ctx context.Context, on runner.Launcher, runDir string, sum *summary.Run, show *progress) error {
-		if !sum.Search.Left { // a resumed run has it
-			return nil
-		}
-		s := searchFlags{
-			length: f.search, groups: f.searchGroups, shrink: shrinkFor, seed: f.seed, out: filepath.Join(filepath.Dir(runDir), "search"),
-			target: pipeline, overlay: f.overlay, env: f.env, keepsLate: true,
-		}
-		if on.Versions().RabbitMQ == "" {
-			s.target = monolith
-		}
-		s.alsoMonolith = s.groups && s.target == pipeline
-		coverage, loading := search.LoadCoverage(s.coverageFile())
-		dir, making := s.folder()
-		err := errors.Join(loading, making)
-		if err != nil {
-			sum.Search = &summary.Search{Verdict: verify.HarnessError, Reason: err.Error()}
-		} else {
-			show.line("search for %s, folder %s", s.extent(), dir)
-			sum.Search, err = s.search(ctx, binary, on, dir, coverage, show)
-			sum.Search.Dir = filepath.Join("..", "search", filepath.Base(dir))
-		}
-		sum.Verdict, sum.Seconds = sum.Search.Verdict, sum.Seconds+sum.Search.Seconds
-		for _, sc := range sum.Scenarios {
-			sum.Verdict = verify.Worse(sum.Verdict, sc.Verdict)
-		}
-		return err
-	}
 }
 
 // shrink makes the schedule smaller, saves it in the folder "found", and returns its timeline.

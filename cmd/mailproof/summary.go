@@ -20,10 +20,13 @@ func report(out io.Writer, f chaosFlags, binary, dir string, sum summary.Run) er
 	if err := save(dir, sum); err != nil {
 		return err
 	}
-	if f.simulated != "" && len(sum.FailedChecks()) == 0 { // a failure begins with its cause
-		_, _ = fmt.Fprintf(out, "\n%s\n\nWith real servers:\n", f.simulated)
-	}
 	last := lastScreen{Run: sum, files: reportLine(filepath.Join(filepath.Dir(dir), "latest")), verbose: f.verbose, warnings: f.warnings}
+	if f.simulation != nil {
+		last.simulation = *f.simulation
+	}
+	if last.simulation.failed {
+		last.Verdict = verify.Fail
+	}
 	return last.conclude(out, f.nextSteps(binary, dir, sum)...)
 }
 

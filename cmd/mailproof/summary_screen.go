@@ -27,10 +27,11 @@ const (
 // lastScreen is what a run prints at its end.
 type lastScreen struct {
 	summary.Run
-	files    string   // a line about the report
-	next     []string // "what for: command"
-	verbose  bool     // every variant and its remarks, however long that is
-	warnings []string // repeated from the start of the run
+	files      string   // a line about the report
+	next       []string // "what for: command"
+	verbose    bool     // every variant and its remarks, however long that is
+	warnings   []string // repeated from the start of the run
+	simulation simulation
 }
 
 func (l lastScreen) print(out io.Writer) {
@@ -43,7 +44,10 @@ func (l lastScreen) print(out io.Writer) {
 	if t.width < screenWidth { // wrapped lines are no reason to show less
 		room += screenLines / 3
 	}
-	head := t.causes(l.Run) + t.assertions(l.Run)
+	head := t.causes(l.Run) + cmp.Or(t.clauses(l.Run), t.assertions(l.Run))
+	if l.simulation.failed {
+		head = visible.Text(l.simulation.text) + "\n\n" + head
+	}
 	room -= strings.Count(head, "\n")
 	var whole string
 	for n := shownFindings; n > 0; n-- {
@@ -82,8 +86,22 @@ func (s screen) assertions(sum summary.Run) (lines string) {
 	return lines
 }
 
+// clauses returns the lines of the ordered experiment, or "" for a run without it.
+func (s screen) clauses(sum summary.Run) (lines string) {
+	for _, c := range reports.Clauses(sum) {
+		lines += s.fit(c.String()) + "\n"
+	}
+	return lines
+}
+
+// hasClauses reports a screen whose first lines and last sentences have all figures.
+func (l lastScreen) hasClauses() bool { return len(reports.Clauses(l.Run)) > 0 }
+
 // table returns the most detailed table that has room.
 func (l lastScreen) table(t screen, room int) (table string) {
+	if l.hasClauses() && !l.verbose {
+		return "\n"
+	}
 	if len(l.Scenarios) == 0 {
 		return ""
 	}
@@ -223,13 +241,10 @@ func (l lastScreen) details(t screen) (lines []string) {
 }
 
 func (l lastScreen) closing(t screen) []string {
-	lines := []string{l.files, t.fit(t.paint(l.Verdict) + "  " + circumstances(l.Run))}
-	for _, sentence := range reports.Conclusion(l.Run) {
-		if l.verbose || len(l.Scenarios) == 0 {
-			lines = append(lines, t.fit(visible.Text(sentence)))
-		} else {
-			lines = append(lines, t.excerpt(sentence, findingLines))
-		}
+	verdict := []string{l.files, t.fit(t.paint(l.Verdict) + "  " + circumstances(l.Run))}
+	lines := append(verdict, l.conclusion(t)...)
+	if l.hasClauses() {
+		lines = slices.Concat(l.conclusion(t), []string{""}, verdict)
 	}
 	warnings := slices.Clone(l.warnings)
 	for _, sc := range l.Scenarios {
@@ -240,6 +255,24 @@ func (l lastScreen) closing(t screen) []string {
 	}
 	for _, step := range l.next {
 		lines = append(lines, commandLines(visible.Text(step)))
+	}
+	return lines
+}
+
+func (l lastScreen) conclusion(t screen) (lines []string) {
+	sentences := reports.Conclusion(l.Run)
+	if l.hasClauses() {
+		sentences = reports.BelowClauses(l.Run)
+	}
+	if l.simulation.text != "" && !l.simulation.failed {
+		sentences = append(sentences, strings.Join(strings.Fields(l.simulation.text), " "))
+	}
+	for _, sentence := range sentences {
+		if l.verbose || len(l.Scenarios) == 0 || l.hasClauses() {
+			lines = append(lines, t.fit(visible.Text(sentence)))
+		} else {
+			lines = append(lines, t.excerpt(sentence, findingLines))
+		}
 	}
 	return lines
 }

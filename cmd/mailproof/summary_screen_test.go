@@ -58,7 +58,7 @@ func screenOf(t require.TestingT, sum summary.Run) string {
 	return shown
 }
 
-func TestLastScreenOfMakeChaosKeepsTheCombinedTestApart(t *testing.T) {
+func TestLastScreenWithoutClausesKeepsTheCombinedTestApart(t *testing.T) {
 	t.Parallel()
 	sum := passedRun(t, scenarios.ShortOf(7))
 	shown := screenOf(t, sum)
@@ -134,13 +134,6 @@ func TestASearchThatMissesATimeLimitIsShownWholeAndNotShrunk(t *testing.T) {
 	require.Contains(t, strings.Join(strings.Fields(screenOf(t, sum)), " "), text)
 }
 
-func TestSimulatedFiguresStandAboveThoseOfRealServers(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	require.NoError(t, report(&out, chaosFlags{simulated: "900 simulated schedules"}, "mailproof", t.TempDir(), passedRun(t, []string{"lost-reply"})))
-	require.Regexp(t, `(?s)^\s*900 simulated schedules\n.*real servers.*lost-reply.*\nPASS `, out.String())
-}
-
 func TestAFailureBeginsWithTheCrashAndThenEachCheckWithItsTrueCount(t *testing.T) {
 	t.Parallel()
 	const crash = "notifyd-1 logged a panic: no seat, at system/sending/worker/render.go:42"
@@ -154,7 +147,7 @@ func TestAFailureBeginsWithTheCrashAndThenEachCheckWithItsTrueCount(t *testing.T
 	want := "\ncrash: " + crash + "\nfail no-crash: 1 finding in lost-reply/at-most-once\nfail unknown-justified: 275 findings in lost-reply/at-most-once\n\n"
 
 	var chaos strings.Builder
-	require.Error(t, report(&chaos, chaosFlags{simulated: "900 simulated schedules"}, "mailproof", t.TempDir(), sum))
+	require.Error(t, report(&chaos, chaosFlags{simulation: &simulation{text: "900 simulated schedules"}}, "mailproof", t.TempDir(), sum))
 	require.Regexp(t, "^"+want, chaos.String())
 	require.Equal(t, 1, strings.Count(chaos.String(), symptom.Text))
 	require.Contains(t, chaos.String(), "and 274 more findings")

@@ -145,6 +145,8 @@ const (
 	// ParamMeasuresStalls is "true" if the readings of the machine include stalls. Runs of earlier releases lack it: a
 	// busy machine excuses fewer of their findings.
 	ParamMeasuresStalls = "measures_stalls"
+	// ParamLightServers is "true" if RabbitMQ has one node, and Postgres runs without fsync.
+	ParamLightServers = "light_servers"
 	// ParamBackup is "true" if the system has a backup provider.
 	ParamBackup = "backup"
 )

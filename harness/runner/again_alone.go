@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
@@ -14,24 +14,21 @@ import (
 // firstRunSuffix ends the name of the folder of a run that was repeated alone.
 const firstRunSuffix = "-beside-others"
 
-// company tells which variants shared the machine.
-type company struct {
-	mu             sync.Mutex
-	running, begun int
-}
-
-// enter notes that a variant begins. leave reports whether another one ran at any time since.
-func (c *company) enter() (leave func() (shared bool)) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.running, c.begun = c.running+1, c.begun+1
-	shared, begun := c.running > 1, c.begun
-	return func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.running--
-		return shared || c.begun > begun
+// setAsideIfCrowded reports whether a variant must run again alone, and then replaces its result by the one that
+// stands until then.
+func (r *Runner) setAsideIfCrowded(result *summary.Scenario, ticket *queue.Ticket) bool {
+	isSelfTest := r.NoTraffic || len(r.DisabledFaults) > 0
+	if isSelfTest || !ticket.HadCompany() || !mayBeCrowded(*result) {
+		return false
 	}
+	interim, err := r.setAside(*result)
+	if err != nil {
+		result.Verdict = verify.HarnessError
+		result.Findings = append(result.Findings, harnessError(err))
+		return false
+	}
+	*result = interim
+	return true
 }
 
 // mayBeCrowded reports whether other variants may be the reason why a result has no verdict. A

@@ -11,6 +11,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -23,7 +24,9 @@ func TestVariantsAreAdmittedByTheirCost(t *testing.T) {
 		return s
 	}
 	// The machine looks idle whenever it is asked, as it does before a load has built up.
-	idle := func(r *Runner) { r.Parallel, r.Cores, r.Room = 4, 1.8, func(context.Context) bool { return true } }
+	idle := func(r *Runner) {
+		r.Queue = queue.New(queue.Capacity{Jobs: 4, Cores: 1.8, HasRoom: func(context.Context) bool { return true }})
+	}
 	sum, seen := runAll(t, t.TempDir(), idle, costing("heavy", 1000, 1), costing("heavy too", 900, 1), costing("light", 20, 0.4), costing("too heavy", 20, 3))
 	require.Equal(t, verify.Pass, sum.Verdict, "%v", sum.Scenarios)
 	require.Equal(t, []string{"heavy"}, seen.beside["light"], "it fits beside one, and passes the one that does not fit")
@@ -78,7 +81,7 @@ func TestAVariantWithoutAVerdictRunsAgainAlone(t *testing.T) {
 }
 
 func TestAVariantThatRanAloneIsNotRepeated(t *testing.T) {
-	sum, seen := runAll(t, t.TempDir(), func(r *Runner) { r.Parallel = 1 }, finding(verify.Invalid), named("other", 200))
+	sum, seen := runAll(t, t.TempDir(), func(r *Runner) { r.Queue = nil }, finding(verify.Invalid), named("other", 200))
 	require.Equal(t, verify.Invalid, sum.Verdict)
 	require.Len(t, seen.all, 2)
 }

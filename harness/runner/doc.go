@@ -12,6 +12,7 @@
 //
 //	scenario.go    what a scenario can say
 //	launcher.go    starts the system, and gives the faults an [Env]
+//	job.go         what a variant needs of the machine; package queue decides when it starts
 //	phases.go      the phases
 //	evaluate.go    the verdict
 //	schedule*.go   the file format, and the system, faults and checks that a schedule gets

@@ -54,7 +54,7 @@ func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 	result := summary.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
-		Outcomes: checked.Outcomes, Marketing: checked.Marketing, PostfixLog: found.PostfixLog, Overtaken: found.Overtaken,
+		Outcomes: checked.Outcomes, Marketing: checked.Marketing, Hits: checked.Hits, PostfixLog: found.PostfixLog, Overtaken: found.Overtaken,
 		Measured: found.Measured, Headline: found.Headline, P95: found.P95, Dir: filepath.Base(dir), Evidence: history, Runner: own,
 	}
 	if checked.Marketing.Confirmed >= FloodMails {

@@ -52,6 +52,8 @@ type InfraConfig struct {
 	Monolith bool
 	// NoJoinDelay lets Kafka admit the first member of a group at once, which shortens each start of the system by 3 s or more.
 	NoJoinDelay bool
+	// LightServers starts a second set of servers, which is cheaper: one RabbitMQ node, and Postgres without fsync.
+	LightServers bool
 	// Env are variables of the system's processes, "NAME=value".
 	Env []string
 	// SameSystem is the [InfraLauncher.System] of an earlier run that this one must have,
@@ -63,7 +65,8 @@ type InfraConfig struct {
 
 // InfraLauncher runs variants on real infrastructure that is started once.
 type InfraLauncher struct {
-	stack     infra.Stack
+	full      serverSet
+	light     serverSet // without a stack unless it was asked for
 	binaries  targets.Binaries
 	system    string // SHA-256 of the binaries
 	building  sync.Mutex
@@ -99,9 +102,12 @@ func StartInfra(ctx context.Context, cfg InfraConfig) (*InfraLauncher, error) {
 		return launcher.identify(cfg.SameSystem)
 	})
 	both.Go(func() (err error) {
-		launcher.stack, err = servers.Start(bothCtx, spec)
+		launcher.full.stack, err = servers.Start(bothCtx, spec)
 		return err
 	})
+	if cfg.LightServers {
+		both.Go(func() error { return launcher.light.startLight(bothCtx, servers, spec) })
+	}
 	if err := both.Wait(); err != nil {
 		if ctx.Err() != nil {
 			err = errors.Join(context.Cause(ctx), err)
@@ -130,7 +136,10 @@ func (l *InfraLauncher) WithSystem(ctx context.Context, cfg InfraConfig) (*Infra
 	if err := v.takeTemplates(); err != nil {
 		return nil, err
 	}
-	v.stack, v.opened, v.watched, v.borrowed = l.stack, l.opened, l.watched, true
+	v.full.stack = l.full.stack
+	v.opened = l.opened
+	v.watched = l.watched
+	v.borrowed = true
 	var err error
 	if !cfg.Monolith {
 		err = v.findBinaries(ctx, cfg)
@@ -230,13 +239,16 @@ func (l *InfraLauncher) binariesFor(ctx context.Context, spec EnvSpec) (targets.
 	return built, err
 }
 
-func (l *InfraLauncher) Versions() infra.Versions { return l.stack.Versions() }
+func (l *InfraLauncher) Versions() infra.Versions { return l.full.stack.Versions() }
+
+// HasLightServers reports whether a system may ask for [System.LightServers].
+func (l *InfraLauncher) HasLightServers() bool { return l.light.stack != nil }
 
 // Stop stops every server that this launcher started.
 func (l *InfraLauncher) Stop(ctx context.Context) error {
 	var errs []error
-	if l.stack != nil && !l.borrowed {
-		errs = append(errs, l.stack.Stop(ctx))
+	if !l.borrowed {
+		errs = append(errs, l.full.stop(ctx), l.light.stop(ctx))
 	}
 	if l.binDir != "" {
 		errs = append(errs, os.RemoveAll(l.binDir))
@@ -279,9 +291,13 @@ type variantInfra struct {
 // databases' logs, all of the variant's own.
 func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err error) {
 	number := l.opened.Add(1)
+	servers := &l.full
+	if spec.System.LightServers {
+		servers = &l.light
+	}
 	c := &variantInfra{
-		spec: spec, stack: l.stack, changes: &changeLog{record: spec.Record},
-		unwatch: watchMachine(spec.Record, l.watched, containersOf(l.stack)),
+		spec: spec, stack: servers.stack, changes: &changeLog{record: spec.Record},
+		unwatch: watchMachine(spec.Record, l.watched, append(l.full.containers(), l.light.containers()...)),
 	}
 	defer func() {
 		if err != nil {
@@ -293,13 +309,16 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		return nil, err
 	}
 	if spec.System.Proxies {
-		if c.proxies, err = faults.StartProxies(l.stack); err != nil {
+		if c.proxies, err = faults.StartProxies(c.stack); err != nil {
 			return nil, err
 		}
 	}
 	cfg, err := l.configure(c, fmt.Sprintf("c%d", number), binaries)
 	if err != nil {
 		return nil, err
+	}
+	if spec.Variant.Release == "" { // an earlier release has its own migrations
+		cfg.Schemas = &servers.schemas
 	}
 	if err := c.startSystem(ctx, cfg); err != nil {
 		return nil, err
@@ -319,8 +338,8 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		return nil, err
 	}
 	running := &Env{
-		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: l.stack, Proxies: c.proxies, log: c.log, Webhooks: c.webhooks, tokens: c.tokens,
-		Restore: l.stack.Restore, Unready: c.target.Unready, changes: c.changes, reader: c.reader,
+		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: c.stack, Proxies: c.proxies, log: c.log, Webhooks: c.webhooks, tokens: c.tokens,
+		Restore: c.stack.Restore, Unready: c.target.Unready, changes: c.changes, reader: c.reader,
 		Attempts: func() int { return int(c.server.Totals().Rows) },
 		Stored:   func() int { return int(c.server.Totals().Stored) },
 		Evidence: c.evidence, Counted: func() map[string]int64 { return c.counted }, Close: c.close, kept: c.server.Mail,
@@ -333,7 +352,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		running.Attempts = func() int { return int(c.server.Totals().Rows + c.sms.Totals().Rows) }
 	}
 	if c.pipeline != nil {
-		running.Brokers, running.Topic, running.Group, running.Vhost = l.stack.Kafka().Brokers(), c.pipeline.Topic(), c.pipeline.Group(), c.pipeline.Vhost()
+		running.Brokers, running.Topic, running.Group, running.Vhost = c.stack.Kafka().Brokers(), c.pipeline.Topic(), c.pipeline.Group(), c.pipeline.Vhost()
 		running.InTransit = c.inTransit
 	}
 	return running, nil
@@ -343,7 +362,7 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 func (l *InfraLauncher) configure(c *variantInfra, name string, binaries targets.Binaries) (targets.PipelineConfig, error) {
 	spec := c.spec
 	cfg := targets.PipelineConfig{
-		Stack: l.stack, Name: name, LogDir: spec.Dir, Binaries: binaries,
+		Stack: c.stack, Name: name, LogDir: spec.Dir, Binaries: binaries,
 		Policy: spec.Variant.Policy, RetryDelays: spec.System.RetryDelays, MaxAttempts: spec.System.MaxAttempts,
 		SendDeadline: spec.System.SendDeadline, ReplyDeadline: spec.System.ReplyDeadline, Lease: spec.System.Lease,
 		SweepEvery: spec.System.SweepEvery, SweepGrace: spec.System.SweepGrace, DLQSyncEvery: spec.System.DLQSyncEvery,

@@ -10,7 +10,6 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/proctime"
-	"mailproof/harness/infra/provider"
 	"mailproof/harness/verify"
 )
 
@@ -52,14 +51,6 @@ func watchMachine(record func(evidence.Record), watched *atomic.Int32, container
 		}
 	})
 	return sync.OnceFunc(func() { close(quit); done.Wait(); watched.Add(-1) })
-}
-
-// containersOf returns the nodes of a stack that do not run below this process.
-func containersOf(stack infra.Stack) []infra.Node {
-	if stack.Versions().Provider != provider.Containers {
-		return nil
-	}
-	return stack.Nodes()
 }
 
 // machineReading is what the machine had worked at one moment, since its start.

@@ -42,14 +42,15 @@ const (
 
 // variantRun is one variant on its way through the phases.
 type variantRun struct {
-	runner   *Runner
-	scenario Scenario
-	variant  Variant
-	clock    func() int64
-	dir      string
-	plan     Plan
-	arrivals int // operations that the history must hold
-	cues     cues
+	runner    *Runner
+	scenario  Scenario
+	variant   Variant
+	clock     func() int64
+	dir       string
+	plan      Plan
+	arrivals  int // operations that the history must hold
+	cues      cues
+	loadBegan int64 // the time from which the arrivals during the faults count
 
 	journal  *evidence.Recorder
 	env      *Env
@@ -62,10 +63,11 @@ type variantRun struct {
 	rested   bool // the system became idle after the faults
 	stalled  bool // it had stopped with work left
 
-	mu      sync.Mutex // guards what the status shows
-	phase   string
-	pending map[string]string
-	still   time.Duration
+	mu          sync.Mutex // guards what the status shows
+	phase       string
+	pending     map[string]string
+	still       time.Duration
+	provisional *Provisional
 }
 
 // run takes the variant through its phases, saves the evidence, and evaluates it.
@@ -73,7 +75,6 @@ func (x *variantRun) run(ctx context.Context) summary.Scenario {
 	if err := x.open(ctx); err != nil {
 		return x.notStarted(ctx, fmt.Errorf("start: %w", err))
 	}
-	cue(x.cues.started)
 	stopWatch := x.watch()
 	err := guard("phases", func() error { return x.phases(ctx) })
 	err = errors.Join(err, guard("heal", func() error { return x.removeFaults(ctx) }))
@@ -86,7 +87,6 @@ func (x *variantRun) run(ctx context.Context) summary.Scenario {
 	x.findings.StallAtStop = stopping.stall().Round(time.Millisecond).Seconds()
 	stopping.stop()
 	stopWatch()
-	cue(x.cues.stopped)
 	if ctx.Err() != nil {
 		return x.interrupted()
 	}
@@ -245,6 +245,9 @@ func (x *variantRun) meta() *evidence.Meta {
 	if s.MarketingWaiting > 0 {
 		meta.Params[ParamWaiting] = strconv.Itoa(s.MarketingWaiting)
 	}
+	if s.System.LightServers {
+		meta.Params[evidence.ParamLightServers] = "true"
+	}
 	if s.System.Monolith {
 		meta.Params[evidence.ParamSystem], meta.Params[evidence.ParamEvidence] = verify.Monolith, "wal,outbox"
 	}
@@ -324,16 +327,18 @@ func (x *variantRun) injectFaults(ctx context.Context) error {
 			return err
 		}
 	}
+	x.loadBegan = x.clock()
 	if x.scenario.Load.UntilFaultsEnd {
 		x.driveUntilFaultsEnd(ctx)
 	} else {
-		x.clients.Drive(ctx, x.clock(), x.plan.DuringFaults, nil, x.plan.Notifications...)
+		x.clients.Drive(ctx, x.loadBegan, x.plan.DuringFaults, nil, x.plan.Notifications...)
 		x.awaitFaults(ctx)
 	}
 	if x.scenario.FaultsUntilSettled {
 		x.awaitIdle(ctx, x.quiesceBound(), x.mails)
 	}
 	x.usage.end()
+	x.showProvisional()
 	tooFew := x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed)
 	if gaveUp := x.clients.gaveUp.Load(); gaveUp != nil && tooFew {
 		x.noteTimeout(gaveUp, nil)
@@ -356,7 +361,7 @@ func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 			continue
 		}
 	}()
-	x.clients.Drive(ctx, x.clock(), x.plan.DuringFaults, enough, x.plan.Notifications...)
+	x.clients.Drive(ctx, x.loadBegan, x.plan.DuringFaults, enough, x.plan.Notifications...)
 	driven()
 	<-enough
 }
@@ -551,10 +556,11 @@ func (x *variantRun) status() Status {
 	defer x.mu.Unlock()
 	s := Status{
 		Scenario: x.scenario.Name, Policy: x.variant.Name(), Phase: x.phase,
-		Bookings:  len(x.plan.Baseline) + len(x.plan.DuringFaults),
-		Confirmed: int(x.clients.confirmed.Load()),
-		Pending:   x.pending,
-		Still:     x.still,
+		Bookings:    len(x.plan.Baseline) + len(x.plan.DuringFaults),
+		Confirmed:   int(x.clients.confirmed.Load()),
+		Pending:     x.pending,
+		Still:       x.still,
+		Provisional: x.provisional,
 	}
 	if x.env.Stored != nil {
 		s.Stored = x.env.Stored()

@@ -81,19 +81,20 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 		case over && r.still >= x.stallAfter():
 			r.state = stalled
 			return r
-		case over || !sleep.For(ctx, pollPause(len(all), time.Duration(now-asked))):
+		case over || !sleep.For(ctx, pollPause(len(all), time.Duration(now-asked), r.still)):
 			r.state = moving
 			return r
 		}
 	}
 }
 
-// pollPause keeps the questions from slowing a system that has much left: counting 50,000 rows takes its time.
-func pollPause(pending int, took time.Duration) time.Duration {
+// pollPause keeps the questions from slowing a system that has much left, because counting 50,000 rows takes its time. It
+// also saves their CPU time while a system only waits for a timer.
+func pollPause(pending int, took, still time.Duration) time.Duration {
 	if pending == 0 {
 		return PollEvery
 	}
-	return min(max(PollEvery, 10*took), 4*PollEvery)
+	return min(max(PollEvery, 10*took, still/4), 4*PollEvery)
 }
 
 // mails returns what the emails wait for. A database that does not answer counts as not idle.

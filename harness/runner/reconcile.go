@@ -39,9 +39,15 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 		err = x.awaitResolved(ctx)
 	}()
 	var watching sync.WaitGroup
-	if x.cues.ticketsArrived != nil {
-		awaited := x.timedKeys()
-		watching.Go(func() { x.cueOnArrival(awaited, resolved) })
+	if x.scenario.wholeCampaign > 0 {
+		awaited := x.timedTickets()
+		watching.Go(func() {
+			if !x.awaitArrival(awaited, resolved) {
+				return
+			}
+			cue(x.cues.ticketsArrived)
+			_ = x.readLateLog(ctx) // meanwhile leases expire; the next phase reads the rest, and reports an error
+		})
 	}
 	x.clients.Drive(ctx, x.clock(), customers, resolved)
 	<-resolved
@@ -52,23 +58,24 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 	return err
 }
 
-// timedKeys are those of the tickets of the load's customers who have confirmed, and do not cancel.
-func (x *variantRun) timedKeys() map[string]bool {
+// timedTickets has the tickets of the load's customers who have confirmed and do not cancel: by each key, the time
+// of its booking.
+func (x *variantRun) timedTickets() map[string]int64 {
 	confirmed := map[string]bool{}
 	for _, id := range x.states.lastConfirmed(math.MaxInt) {
 		confirmed[id] = true
 	}
-	keys := map[string]bool{}
+	keys := map[string]int64{}
 	for _, b := range x.plan.DuringFaults {
 		if confirmed[b.ID] && len(b.Then) == 0 {
-			keys[x.env.Target.Key(b.ID, 1)] = true
+			keys[x.env.Target.Key(b.ID, 1)] = x.loadBegan + int64(b.At)
 		}
 	}
 	return keys
 }
 
-// cueOnArrival gives the cue once the mail server has stored an email for each of the keys, unless the phase ends first.
-func (x *variantRun) cueOnArrival(awaited map[string]bool, ended <-chan struct{}) {
+// awaitArrival returns once the mail server has stored an email for each of the keys, or false if the phase ends first.
+func (x *variantRun) awaitArrival(awaited map[string]int64, ended <-chan struct{}) bool {
 	for {
 		for _, a := range x.env.Mail.Ledger() {
 			if a.Stored {
@@ -76,12 +83,11 @@ func (x *variantRun) cueOnArrival(awaited map[string]bool, ended <-chan struct{}
 			}
 		}
 		if len(awaited) == 0 {
-			x.cues.ticketsArrived()
-			return
+			return true
 		}
 		select {
 		case <-ended:
-			return
+			return false
 		case <-time.After(time.Second):
 		}
 	}

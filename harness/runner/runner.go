@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
@@ -38,13 +39,10 @@ type Runner struct {
 	// EndStalled ends the wait for an idle system once nothing has happened for longer than
 	// any delay of the system. The verdict is the same as at the time limit.
 	EndStalled bool
-	// Parallel is how many variants run at a time at most; 0 means one. Variants that
-	// mostly wait are not counted.
-	Parallel int
-	// Cores is what the costs of these variants may add up to: see [Scenario.Cost]. 0 means any.
-	Cores float64
-	// Room reports whether the machine has time for one more variant. It takes a moment. Nil means always.
-	Room func(context.Context) bool
+	// Queue says when each variant starts; nil runs one at a time.
+	Queue *queue.Queue
+	// Queued is called once the variants are in the queue, so that jobs which it adds cannot pass them. May be nil.
+	Queued func()
 	// Earlier is the summary to go on from. The variants that it has finished are not
 	// run again.
 	Earlier summary.Run
@@ -75,6 +73,8 @@ type Status struct {
 	Still                   time.Duration     // for how long the pending emails have shown no sign of life
 	Fault                   string            // a fault in progress
 	Injected, Injections    int
+	// Provisional is nil until a whole campaign is through.
+	Provisional *Provisional
 }
 
 // Run takes every variant through its phases and returns the summary. It returns an error only
@@ -107,7 +107,6 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (summary.Run, error
 		r.Watch.Done(result)
 		save()
 	}
-	var again []place // guarded by mu
 	var left []place
 	for _, p := range places {
 		if result, ok := finished(r.Earlier, p); ok {
@@ -118,38 +117,10 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (summary.Run, error
 		}
 	}
 	save()
-	var all company
-	run := func(p place, c cues) {
-		if ctx.Err() != nil {
-			return
-		}
+	r.runAll(ctx, left, func(p place, c cues) summary.Scenario {
 		r.Watch.Begin(p.i+1, len(places), p.scenario, p.variant)
-		leave := sync.OnceValue(all.enter())
-		if next := c.stopped; next != nil {
-			c.stopped = func() {
-				leave() // the variant that starts now is no company
-				next()
-			}
-		}
-		result := r.runVariant(ctx, p.scenario, p.variant, c)
-		result.First = p.first
-		if selfTest := r.NoTraffic || len(r.DisabledFaults) > 0; leave() && !selfTest && mayBeCrowded(result) {
-			var err error
-			if result, err = r.setAside(result); err != nil {
-				result.Verdict, result.Findings = verify.HarnessError, append(result.Findings, harnessError(err))
-			} else {
-				p.first = result.First
-				mu.Lock()
-				again = append(again, p)
-				mu.Unlock()
-			}
-		}
-		ended(p, result)
-	}
-	r.runAll(ctx, left, run)
-	for _, p := range again {
-		run(p, cues{})
-	}
+		return r.runVariant(ctx, p.scenario, p.variant, c)
+	}, ended)
 	return sum(), context.Cause(ctx)
 }
 
@@ -175,77 +146,48 @@ func summarize(sum summary.Run, results []*summary.Scenario) summary.Run {
 	return sum
 }
 
-// runAll runs every variant. Once those that go first have their timed tickets, those that mostly wait run during the
-// whole time, and the others in parallel, as far as the machine has room. Then come those that need the whole machine, and
-// last those with faults in the shared servers.
-func (r *Runner) runAll(ctx context.Context, places []place, run func(place, cues)) {
-	turns := map[turn][]place{}
-	for _, p := range places {
-		turns[p.turn()] = append(turns[p.turn()], p)
+// runAll runs each variant when the queue lets it, and once more alone if it had no verdict beside others.
+func (r *Runner) runAll(ctx context.Context, places []place, run func(place, cues) summary.Scenario, ended func(place, summary.Scenario)) {
+	q := r.Queue
+	if q == nil {
+		q = queue.New(queue.Capacity{})
 	}
-	var first sync.WaitGroup
-	for _, p := range turns[beforeAll] {
-		first.Wait()
-		measured := make(chan struct{})
-		release := sync.OnceFunc(func() { close(measured) })
-		var c cues
-		if r.Parallel > 1 {
-			c.ticketsArrived = release
-		}
-		first.Go(func() {
-			run(p, c)
-			release()
+	jobs := make([]queue.Job, len(places))
+	for i, p := range places {
+		jobs[i] = p.scenario.job()
+	}
+	var running sync.WaitGroup
+	for i, ticket := range q.Add(jobs...) {
+		p := places[i]
+		running.Go(func() {
+			if ticket.Wait(ctx) != nil {
+				return
+			}
+			result := run(p, p.scenario.cuesFor(ticket))
+			isRepeated := r.setAsideIfCrowded(&result, ticket)
+			ended(p, result)
+			ticket.Done()
+			if !isRepeated {
+				return
+			}
+			repeat := q.Add(jobs[i].Again())[0]
+			if repeat.Wait(ctx) != nil {
+				return
+			}
+			defer repeat.Done()
+			again := run(p, cues{})
+			again.First = result.First
+			ended(p, again)
 		})
-		<-measured
 	}
-	var waiting sync.WaitGroup
-	for _, p := range turns[throughout] {
-		waiting.Go(func() { run(p, cues{}) })
-	}
-	r.runTogether(ctx, r.inOrder(turns[withOthers], turns[throughout]), run)
-	first.Wait()
-	single := inTurn{run: run, overlaps: r.Parallel > 1}
-	for _, p := range turns[alone] {
-		single.next(p)
-	}
-	waiting.Wait()
-	for _, p := range turns[exclusive] {
-		single.next(p)
-	}
-	single.wait()
-}
-
-// turn says when a variant runs, in the order in which they come.
-type turn int
-
-const (
-	beforeAll turn = iota
-	throughout
-	withOthers
-	alone
-	exclusive
-)
-
-func (p place) turn() turn {
-	switch s := p.scenario; {
-	case s.RunsFirst:
-		return beforeAll
-	case s.Exclusive:
-		return exclusive
-	case s.Alone:
-		return alone
-	case s.Waits:
-		return throughout
-	default:
-		return withOthers
-	}
+	cue(r.Queued)
+	running.Wait()
 }
 
 type place struct {
 	i        int
 	scenario Scenario
 	variant  Variant
-	first    *summary.Scenario // its run beside others, if it runs again alone
 }
 
 func placesOf(chosen []Scenario) (places []place) {

@@ -18,6 +18,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
@@ -616,7 +617,7 @@ func runAll(t *testing.T, dir string, change func(*Runner), chosen ...Scenario) 
 		seen = &beginnings{beside: map[string][]string{}}
 		r := Runner{
 			Launcher: &fakeLauncher{settle: 100 * time.Millisecond, clock: clock, seen: seen}, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{},
-			Again: func(...string) string { return "" }, Parallel: 2,
+			Again: func(...string) string { return "" }, Queue: queue.New(queue.Capacity{Jobs: 2}),
 		}
 		if change != nil {
 			change(&r)
@@ -655,7 +656,7 @@ func TestVariantsRunInParallelAsFarAsThatChangesNoVerdict(t *testing.T) {
 
 func TestABusyMachineRunsOneVariantAfterTheOther(t *testing.T) {
 	busy := func(ctx context.Context) bool { return !sleep.For(ctx, time.Second) }
-	sum, seen := runAll(t, t.TempDir(), func(r *Runner) { r.Room = busy }, named("first", 20), named("second", 40), named("third", 200))
+	sum, seen := runAll(t, t.TempDir(), func(r *Runner) { r.Queue = queue.New(queue.Capacity{Jobs: 2, HasRoom: busy}) }, named("first", 20), named("second", 40), named("third", 200))
 	require.Equal(t, verify.Pass, sum.Verdict, "%v", sum.Scenarios)
 	require.Empty(t, seen.beside)
 }
@@ -666,7 +667,7 @@ func TestAResumedRunKeepsWhatWasFinishedAndRunsTheRest(t *testing.T) {
 	// The run is killed when its first variant has ended: what was saved last counts.
 	var saved []summary.Run
 	whole, _ := runAll(t, dir, func(r *Runner) {
-		r.Parallel = 1
+		r.Queue = nil
 		r.Save = func(s summary.Run) { saved = append(saved, s) }
 	}, chosen...)
 	require.Equal(t, []int{3, 2, 1, 0}, []int{saved[0].Left, saved[1].Left, saved[2].Left, saved[3].Left})
@@ -712,7 +713,7 @@ func TestAnInterruptEndsAllVariantsThatRun(t *testing.T) {
 		long.Load.PerSecond, first.Load.PerSecond = 1, 1
 		r := Runner{
 			Launcher: launcher, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{},
-			Again: func(...string) string { return "" }, Parallel: 2,
+			Again: func(...string) string { return "" }, Queue: queue.New(queue.Capacity{Jobs: 2}),
 		}
 		sum, err := r.Run(ctx, []Scenario{long, first, never})
 		require.ErrorIs(t, err, stop)

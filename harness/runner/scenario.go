@@ -78,8 +78,10 @@ type Scenario struct {
 
 	Schedule         *Schedule     // that Drawn returned
 	MarketingWaiting int           // marketing emails that must wait while tickets are measured
+	wholeCampaign    int           // the emails of a campaign that is sent to its end
 	p95Limit         time.Duration // of all tickets; 0 means none
 	RunsFirst        bool          // it runs before all others, and alone until its timed tickets have arrived
+	RunsEarly        bool          // it starts before all ordinary ones, because the first verdict needs it
 	Serial           bool          // its variants never run beside each other
 	// ValidityChecks names the checks that a drawn schedule gets in addition to its own.
 	ValidityChecks []string
@@ -170,6 +172,8 @@ type System struct {
 	Clocks map[string]time.Duration
 	// Env are variables of the system's processes.
 	Env map[string]string
+	// LightServers asks for the cheaper servers of [InfraConfig.LightServers].
+	LightServers bool
 	// Proxies puts proxies between the system and its servers.
 	Proxies bool
 	// WatchReadiness makes every change of a process's readiness evidence.

@@ -77,6 +77,7 @@ func (s Schedule) withWholeCampaign(scenario *Scenario) {
 	}
 	system.readsLogLate = !slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.When != "" })
 	scenario.Alone = true
+	scenario.wholeCampaign = s.Marketing
 	scenario.Expect += time.Duration(s.Marketing) * time.Second / usualCampaignRate
 	scenario.FaultTimeout = s.campaignTimeout()
 	if s.openEnded() {

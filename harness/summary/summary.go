@@ -61,6 +61,8 @@ type Scenario struct {
 	// Outcomes are what the tables show, and Marketing the same for campaigns.
 	Outcomes  verify.Outcomes `json:"outcomes,omitzero"`
 	Marketing verify.Outcomes `json:"marketing,omitzero"`
+	// Hits are the outcomes of the messages that the faults hit. Runs up to 7a906158 did not record them.
+	Hits verify.Hits `json:"hits,omitzero"`
 	// Kills is how often a process of the system was killed.
 	Kills int `json:"kills,omitempty"`
 	// Overtaken is how many cancellations reached the mail service before their confirmation, if a check has counted them.

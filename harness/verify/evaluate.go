@@ -19,6 +19,7 @@ type Result struct {
 	// Outcomes are of all messages but those of campaigns, which are in Marketing.
 	Outcomes  Outcomes `json:"outcomes"`
 	Marketing Outcomes `json:"marketing,omitzero"`
+	Hits      Hits     `json:"hits,omitzero"`
 }
 
 type Checked struct {
@@ -50,6 +51,7 @@ func (e *Evidence) Evaluate(more ...Checker) Result {
 	res.Latency = latency(e)
 	res.Outcomes = e.Outcomes(func(m *Mail) bool { return m.Campaign == "" })
 	res.Marketing = e.Outcomes(func(m *Mail) bool { return m.Campaign != "" })
+	res.Hits = hitsOf(e)
 	chosen, strangers := choose(h.Meta.Invariants, more)
 	chosen = e.withSubject(chosen)
 	res.Outcomes.CancelledButSent, res.Marketing.CancelledButSent = e.cancelledButSent(chosen)
@@ -152,6 +154,8 @@ func splitList(text string) []string {
 func Guarantee(meta evidence.Meta) string {
 	const never = "Nothing is lost, and nothing is sent again without need."
 	switch {
+	case meta.Policy == "at-least-once" && slices.Contains(meta.Invariants, "exactly-once"):
+		return "Default policies with the log reader: everybody receives each email exactly once, because the mail server's log decides each unknown outcome before its retry. " + never
 	case meta.Policy == "at-most-once":
 		return "Policy at-most-once: nobody receives an email twice. One whose outcome only the mail server knows stays visible as UNKNOWN until the server's log proves it. " + never
 	case meta.Policy == "at-least-once" && meta.Server == "plain":

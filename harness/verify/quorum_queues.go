@@ -12,7 +12,7 @@ const members = 3
 
 var quorumQueues = rule{
 	name:      "quorum-queues",
-	statement: "Every queue is a quorum queue with a leader and three members, as the broker itself lists it (AC2). Main queues dead-letter to the dead-letter exchange, and retry queues to the main exchange, both at least once.",
+	statement: "Every queue is a quorum queue with a leader and three members (one on the light servers), as the broker itself lists it (AC2). Main queues dead-letter to the dead-letter exchange, and retry queues to the main exchange, both at least once.",
 	needs:     needsQueues,
 	check: func(e *Evidence, r *report) {
 		for i := range e.Final.Queues {
@@ -54,11 +54,15 @@ func checkDeadLettering(q *evidence.QueueState, r *report) {
 }
 
 func checkReplicated(e *Evidence, q *evidence.QueueState, r *report) {
+	want := members
+	if e.Meta.Params[evidence.ParamLightServers] != "" {
+		want = 1
+	}
 	switch {
 	case q.Type != "quorum":
 		r.breach("", "queue %s is a %s queue, not a quorum queue", q.Name, q.Type)
-	case q.Members != members:
-		r.breach("", "queue %s has %d members, not %d", q.Name, q.Members, members)
+	case q.Members != want:
+		r.breach("", "queue %s has %d members, not %d", q.Name, q.Members, want)
 	case q.Leader == "":
 		r.slowed(e, between(e.bound(), e.End), "", "queue %s has no leader", q.Name)
 	}

@@ -365,22 +365,6 @@ func TestTheReportOfAFailedSearchHasItsChecksAndItsEvidence(t *testing.T) {
 	require.True(t, r.Failed[0].IsCrash())
 }
 
-func TestSchedulesStartApart(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		began, starts := time.Now(), make(chan time.Duration, 100)
-		s := Search{Dir: t.TempDir(), Coverage: Coverage{}, Parallel: 3, Apart: 4 * time.Second}
-		s.execute = func(context.Context, runner.Schedule, string, func()) (summary.Scenario, error) {
-			starts <- time.Since(began)
-			time.Sleep(time.Minute)
-			return summary.Scenario{Verdict: verify.Pass}, nil
-		}
-		_, err := s.Run(t.Context(), 30*time.Second)
-		require.NoError(t, err)
-		require.Equal(t, []time.Duration{0, 4 * time.Second, 8 * time.Second}, []time.Duration{<-starts, <-starts, <-starts})
-	})
-}
-
 func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 	t.Parallel()
 	flaky := 0

@@ -3,18 +3,16 @@ package search
 import (
 	"context"
 	"fmt"
-	"iter"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/harness/runner"
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/internal/sleep"
 )
 
 // round says which run of a schedule a [trial] is.
@@ -39,22 +37,16 @@ type trial struct {
 	schedule runner.Schedule
 	dir      string
 	round    round
-	// latestStart is the end of the search's time. It is zero for a trial that runs in any case.
-	latestStart time.Time
-	// reason is the finding that left the first round undecided, and firstVerdict that round's verdict. Only a repeat
-	// has them.
-	reason       verify.Finding
-	firstVerdict verify.Verdict
+	// reason is the finding that left the first round undecided. Only a repeat has it.
+	reason verify.Finding
 }
 
 // repeatSuffix ends the name of a repeat's folder.
 const repeatSuffix = "-again"
 
 func (t trial) repeat(first summary.Scenario) trial {
-	return trial{schedule: t.schedule, dir: t.dir + repeatSuffix, round: repeatRound, reason: first.Findings[0], firstVerdict: first.Verdict}
+	return trial{schedule: t.schedule, dir: t.dir + repeatSuffix, round: repeatRound, reason: first.Findings[0]}
 }
-
-func (t trial) isTooLate() bool { return !t.latestStart.IsZero() && !time.Now().Before(t.latestStart) }
 
 func (t trial) evidenceDir(result summary.Scenario) string { return filepath.Join(t.dir, result.Dir) }
 
@@ -72,108 +64,88 @@ func (s *Search) trialDir(number int) string {
 	return filepath.Join(s.Dir, fmt.Sprintf("%04d", number))
 }
 
-// groupTrials yields a trial for each schedule. It leaves their repeats to the next stage, because all others must end
-// before a repeat starts. Only after an error of the harness do they come at once: the servers may be broken.
-func (s *Search) groupTrials(schedules []runner.Schedule) iter.Seq[trial] {
-	return func(yield func(trial) bool) {
-		for i, schedule := range schedules {
-			var next []trial
-			if s.hasHarnessErrorToRepeat() {
-				next = s.takeRepeats()
-			}
-			next = append(next, trial{schedule: schedule, dir: s.trialDir(i + 1)})
-			if !yieldAll(next, yield) {
-				return
-			}
-		}
-	}
+// trialPool runs trials, each when the queue lets it.
+type trialPool struct {
+	search  *Search
+	queue   *queue.Queue
+	running errgroup.Group
+	stop    context.CancelFunc // ends all trials
 }
 
-// timedTrials draws schedules until end, and numbers them from first. A repeat comes before the next one.
-func (s *Search) timedTrials(plan *Plan, first int, end time.Time) iter.Seq[trial] {
-	return func(yield func(trial) bool) {
-		for number := first; time.Now().Before(end); number++ {
-			next := s.takeRepeats()
-			schedule := plan.Next()
-			if schedule.Marketing != fullFlood || time.Until(end) >= floodTakes {
-				next = append(next, trial{schedule: schedule, dir: s.trialDir(number), latestStart: end})
-			}
-			if !yieldAll(next, yield) {
-				return
-			}
-		}
-	}
-}
-
-// repeatTrials yields the repeats that are left.
-func (s *Search) repeatTrials(yield func(trial) bool) { yieldAll(s.takeRepeats(), yield) }
-
-func yieldAll(trials []trial, yield func(trial) bool) (wantsMore bool) {
-	for _, t := range trials {
-		if !yield(t) {
-			return false
-		}
-	}
-	return true
-}
-
-func (s *Search) takeRepeats() []trial {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	repeats := s.repeats
-	s.repeats = nil
-	return repeats
-}
-
-func (s *Search) hasHarnessErrorToRepeat() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.repeats, func(t trial) bool { return t.firstVerdict == verify.HarnessError })
-}
-
-// runTrials starts the trials in their order, each when the machine has room for it, and waits for all. Its error ends
-// the search, and is errFound if a schedule fails.
-func (s *Search) runTrials(ctx context.Context, trials iter.Seq[trial]) error {
+// runTrials runs the required schedules, and then those of the plan until end. Its error ends the search, and is
+// errFound if a schedule fails.
+func (s *Search) runTrials(ctx context.Context, required []runner.Schedule, plan *Plan, end time.Time) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	var running errgroup.Group
-	machine := newMachine(s.Parallel)
-	var nextStart time.Time
-	for t := range trials {
-		share, err := machine.reserve(ctx, t.round == repeatRound || mustRunAlone(t.schedule))
-		if err != nil {
-			break // the search was interrupted, or a trial has ended it
-		}
-		sleep.For(ctx, time.Until(nextStart))
-		nextStart = time.Now().Add(s.Apart)
-		if t.isTooLate() || ctx.Err() != nil {
-			share.release()
-			break
-		}
-		running.Go(func() error {
-			defer share.release()
-			err := s.runTrial(ctx, t, share)
-			if err != nil {
-				stop() // before the share is released, so that no further trial starts
-			}
-			return err
-		})
+	pool := &trialPool{search: s, queue: s.Queue, stop: stop}
+	if pool.queue == nil {
+		pool.queue = queue.New(queue.Capacity{Jobs: s.Parallel})
 	}
-	return running.Wait()
+	jobs := make([]queue.Job, len(required))
+	for i, schedule := range required {
+		jobs[i] = s.jobOf(schedule, queue.Ordinary)
+	}
+	for i, ticket := range pool.queue.Add(jobs...) {
+		pool.runInTurn(ctx, trial{schedule: required[i], dir: s.trialDir(i + 1)}, ticket)
+	}
+	pool.drawUntil(ctx, plan, len(required)+1, end)
+	return pool.running.Wait()
 }
 
-// runTrial runs the schedule and records the result. Others may start while a first round waits, but not while a repeat does.
-func (s *Search) runTrial(ctx context.Context, t trial, share *share) error {
-	onWaiting := func() {}
-	if t.round == firstRound {
-		onWaiting = share.reduceToWaiting
+// drawUntil starts one schedule after the other until end, and numbers them from first.
+func (p *trialPool) drawUntil(ctx context.Context, plan *Plan, first int, end time.Time) {
+	drawing, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	for number := first; drawing.Err() == nil; number++ {
+		t := trial{schedule: plan.Next(), dir: p.search.trialDir(number)}
+		if t.schedule.Marketing == fullFlood && time.Until(end) < floodTakes {
+			continue
+		}
+		ticket := p.queue.Add(p.search.jobOf(t.schedule, queue.Spare))[0]
+		if ticket.Wait(drawing) == nil {
+			p.running.Go(func() error { return p.run(ctx, t, ticket) })
+		}
 	}
-	result, err := s.execute(ctx, t.schedule, t.dir, onWaiting)
+}
+
+func (p *trialPool) runInTurn(ctx context.Context, t trial, ticket *queue.Ticket) {
+	p.running.Go(func() error {
+		if ticket.Wait(ctx) != nil {
+			return nil // the search was interrupted, or a trial has ended it
+		}
+		return p.run(ctx, t, ticket)
+	})
+}
+
+// run runs a trial whose turn has come.
+func (p *trialPool) run(ctx context.Context, t trial, ticket *queue.Ticket) error {
+	defer ticket.Done()
+	err := p.runAndRecord(ctx, t, ticket)
+	if err != nil {
+		p.stop() // before its place is free, so that no further trial starts
+	}
+	return err
+}
+
+func (p *trialPool) runAndRecord(ctx context.Context, t trial, ticket *queue.Ticket) error {
+	defer p.search.showRunning(t)()
+	result, err := p.search.execute(ctx, t.schedule, t.dir, ticket.LoadEnded)
 	if err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
 		return os.RemoveAll(t.dir)
 	}
-	return s.record(t, judgeRun(result, t.round.strictness()))
+	judged := judgeRun(result, t.round.strictness())
+	if err := p.search.record(t, judged); err != nil {
+		return err
+	}
+	if judged.outcome == runUndecided && t.round == firstRound {
+		job := p.search.jobOf(t.schedule, queue.Repeat).Again()
+		if result.Verdict == verify.HarnessError { // the servers may be broken, so no other schedule starts before it
+			job.Rank = queue.First
+		}
+		p.runInTurn(ctx, t.repeat(result), p.queue.Add(job)[0])
+	}
+	return nil
 }

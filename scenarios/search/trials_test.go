@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/runner"
+	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
@@ -33,7 +34,7 @@ func runGroups(t *testing.T, execute func(folder string, onWaiting func()) summa
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		began := time.Now()
-		s := Search{Dir: t.TempDir(), Coverage: Coverage{}, EveryGroup: true, Parallel: 3, Apart: time.Second}
+		s := Search{Dir: t.TempDir(), Coverage: Coverage{}, EveryGroup: true, Queue: queue.New(queue.Capacity{Jobs: 4, Cores: 3.5 * scheduleCores})}
 		s.execute = func(_ context.Context, _ runner.Schedule, dir string, onWaiting func()) (summary.Scenario, error) {
 			start := time.Since(began)
 			result := execute(filepath.Base(dir), onWaiting)
@@ -64,7 +65,22 @@ func TestThreeSchedulesWorkBesideOneThatWaits(t *testing.T) {
 	for _, run := range runs[:5] {
 		starts = append(starts, run.start.Seconds())
 	}
-	require.Equal(t, []float64{0, 30, 31, 32, 60}, starts, "the first one breaks the shared servers, and is alone until it waits")
+	require.Equal(t, []float64{0, 30, 30, 30, 60}, starts, "the first one breaks the shared servers, and is alone until it waits")
+}
+
+func TestOnlyGroupsThatTouchNoNodeRunOnTheLightServers(t *testing.T) {
+	t.Parallel()
+	s := &Search{hasLightServers: true}
+	for fault, want := range map[string]string{
+		"reply-lost": lightServers, "postgres-refuses": lightServers,
+		"rabbitmq-stalled": "", queueStopped: "", "rabbitmq-leader-killed": "", "kafka-killed": "", "postgres-killed": "",
+	} {
+		require.NotEmpty(t, kind(fault).Name, fault)
+		schedule := runner.Schedule{Faults: []runner.Scheduled{{Name: fault}}}
+		require.Equal(t, want, s.jobOf(schedule, queue.Ordinary).Servers, fault)
+		require.Empty(t, (&Search{}).jobOf(schedule, queue.Ordinary).Servers)
+	}
+	require.Empty(t, s.jobOf(runner.Schedule{WholeCampaign: true}, queue.Ordinary).Servers)
 }
 
 func TestRepeatsComeAfterTheGroupsAndStayAloneWhileTheyWait(t *testing.T) {
@@ -96,18 +112,11 @@ func TestBrokenServersEndTheGroupsEarly(t *testing.T) {
 	require.Less(t, len(runs), 5)
 }
 
-func TestOnlyASystemThatIsStillAfterItsFaultsCountsAsWaiting(t *testing.T) {
+func TestAScheduleKeepsItsCoresUntilItsFaultsAreOver(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		status    runner.Status
-		isWaiting bool
-	}{
-		{runner.Status{Phase: runner.PhaseQuiesce, Still: 10 * time.Second}, true},
-		{runner.Status{Phase: runner.PhaseQuiesce, Still: time.Second}, false},
-		{runner.Status{Phase: "faults", Still: 10 * time.Second}, false},
-	} {
-		isWaiting := false
-		waitWatcher{onWaiting: func() { isWaiting = true }}.Status(c.status)
-		require.Equal(t, c.isWaiting, isWaiting, "%+v", c.status)
+	for phase, want := range map[string]bool{runner.PhaseQuiesce: true, "faults": false, "heal": false} {
+		hasEnded := false
+		loadWatcher{loadEnded: func() { hasEnded = true }}.Status(runner.Status{Phase: phase})
+		require.Equal(t, want, hasEnded, phase)
 	}
 }
