@@ -15,6 +15,7 @@ env:
   NOTIFYD_SMTP_ADDR: $SMTP_HOST:$SMTP_PORT
   NOTIFYD_MAIL_FROM: tickets@example.test
   NOTIFYD_UNSUBSCRIBE_URL: https://example.test/unsubscribe
+  NOTIFYD_WEBHOOK_ADDR: 127.0.0.1:0    # nobody follows a link in this test
   NOTIFYD_RETRY_DELAYS: 2s,4s,8s,16s   # 10 s, 1 min and 5 min would take too long here
   NOTIFYD_SEND_DEADLINE: 3s
   NOTIFYD_LEASE: 10s
