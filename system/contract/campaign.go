@@ -18,6 +18,8 @@ const TemplateOffer = "offer"
 type CampaignMail struct {
 	Template string       `json:"template"`
 	Data     CampaignData `json:"data"`
+	// UnsubscribeURL is the setting of the process that accepted the email. The rows of earlier releases have none.
+	UnsubscribeURL string `json:"unsubscribe_url,omitempty"`
 }
 
 // CampaignData is what one recipient of a campaign is shown.

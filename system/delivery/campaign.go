@@ -102,7 +102,8 @@ func campaignDiffers(asked NewRow, have Row) (content, times bool) {
 	if asked.CampaignID == "" || have.Recipient == "" { // suppressed or erased: nothing to compare with
 		return false, false
 	}
-	var a, b any // jsonb keeps neither the order of the members nor their spelling
+	// jsonb keeps neither the order of the members nor their spelling. The unsubscribe URL is no content.
+	var a, b struct{ Template, Data any }
 	content = json.Unmarshal(asked.Payload, &a) != nil || json.Unmarshal(have.Payload, &b) != nil || !reflect.DeepEqual(a, b)
 	return content, !sameTime(asked.SendAfter, have.SendAfter) || !sameTime(asked.ExpiresAt, have.ExpiresAt)
 }

@@ -44,15 +44,22 @@ type LinkSigner interface {
 
 // unsubscribe is the address that ends the subscription of one email's recipient:
 // its key says which campaign and, as a hash, who (RFC 8058 3.1).
-func (r *Renderer) unsubscribe(key string) string {
+func (r *Renderer) unsubscribe(in Rendering) (string, error) {
 	u := *r.unsubscribeAt
+	if in.UnsubscribeURL != "" {
+		stored, err := unsubscribeURL(in.UnsubscribeURL, r.domain)
+		if err != nil {
+			return "", err
+		}
+		u = *stored
+	}
 	q := u.Query()
-	q.Set("key", key)
+	q.Set("key", in.DedupeKey)
 	if r.signer != nil {
-		q.Set("sig", r.signer.Sign(key))
+		q.Set("sig", r.signer.Sign(in.DedupeKey))
 	}
 	u.RawQuery = q.Encode()
-	return u.String()
+	return u.String(), nil
 }
 
 // listHeaders let the recipient of a marketing email unsubscribe with one click (RFC 2369 3.2, RFC

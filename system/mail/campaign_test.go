@@ -100,6 +100,19 @@ func TestUnsubscribeURLMayHaveAQuery(t *testing.T) {
 	require.Contains(t, parse(t, m.Bytes).header.Get("List-Unsubscribe"), "&list=offers>")
 }
 
+func TestAnEmailKeepsTheUnsubscribeURLThatItWasAcceptedWith(t *testing.T) {
+	t.Parallel()
+	in := offer()
+	in.UnsubscribeURL = "https://mail.example.net/u"
+	for _, own := range []string{"", "https://example.net/out"} {
+		r, err := mail.NewRenderer(mail.RendererConfig{From: "a@example.org", UnsubscribeURL: own})
+		require.NoError(t, err)
+		m, err := r.Render(in)
+		require.NoError(t, err)
+		require.Contains(t, parse(t, m.Bytes).header.Get("List-Unsubscribe"), "<https://mail.example.net/u?key=campaign%3A")
+	}
+}
+
 // What an email cannot show in full is refused where a campaign is handed over: a
 // email without its last paragraph is nothing that anybody would notice.
 func TestACampaignThatAMailCannotShow(t *testing.T) {

@@ -65,7 +65,8 @@ func TestComposeWritesTheBytesOfGoMail(t *testing.T) {
 			p.markup = text.Draw(t, "HTML")
 		}
 		if rapid.Bool().Draw(t, "marketing") {
-			p.unsubscribe = r.unsubscribe(in.DedupeKey)
+			p.unsubscribe, err = r.unsubscribe(in)
+			require.NoError(t, err)
 		}
 		if rapid.Bool().Draw(t, "has a file") {
 			p.files = []file{{Filename: "a.pdf", ContentType: anyBytes, Content: []byte("content")}}

@@ -25,8 +25,8 @@ const (
 type RendererConfig struct {
 	From string // see [ParseFrom]; its domain is that of the Message-IDs
 	// UnsubscribeURL is where the recipient of a marketing email ends the
-	// subscription, https. Without it no campaign is accepted; a preview, and the emails
-	// of a campaign that is already queued, then link to /unsubscribe at the domain of From.
+	// subscription, https. It is for a preview, and for the emails that an earlier release has
+	// queued: see [Rendering.UnsubscribeURL]. Without it they link to /unsubscribe at the domain of From.
 	UnsubscribeURL string
 	Signer         LinkSigner // nil: the links to unsubscribe have no signature
 	Templates      *Templates // nil: the built-in ones
@@ -97,6 +97,8 @@ type Rendering struct {
 	// are names and values in printable ASCII, by which a bounce finds its email. Resend's API gets neither.
 	MessageID       string
 	TrackingHeaders [][2]string
+	// UnsubscribeURL is the one that a marketing email was accepted with; empty: that of the renderer.
+	UnsubscribeURL string
 }
 
 // WantedLocale is the locale that the reader asked for, or "".
@@ -163,7 +165,9 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 	}
 	var unsubscribe string
 	if r.templates.of(in.Channel).isCampaign(in.Template) {
-		unsubscribe = r.unsubscribe(in.DedupeKey)
+		if unsubscribe, err = r.unsubscribe(in); err != nil {
+			return parts{}, err
+		}
 	}
 	fields, name, err := in.fields(unsubscribe)
 	if err != nil {

@@ -71,7 +71,9 @@ func (s *service) withUnsubscribe(l *httpserver.Server, others http.Handler) htt
 		own = cmp.Or(u.Path, "/")
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/unsubscribe" || r.URL.Path == own {
+		// A campaign keeps the URL that it was accepted with, whose path this process may not know.
+		isStoredLink := r.URL.Query().Has("key") && !strings.HasPrefix(r.URL.Path, "/webhooks/")
+		if r.URL.Path == "/unsubscribe" || r.URL.Path == own || isStoredLink {
 			links.ServeHTTP(w, r)
 		} else {
 			others.ServeHTTP(w, r)

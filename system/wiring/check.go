@@ -55,7 +55,23 @@ func (s Settings) MissingToRun(vars map[string]string, further ...failover.Login
 	if err := httpserver.CheckAccess(s.prefix(), s.HTTPToken, s.HTTPAuth); err != nil && vars[s.prefix()+"HTTP_ADDR"] != "" {
 		missing = append(missing, err)
 	}
+	if needing := s.needingWebhookAddr(vars); len(needing) > 0 && vars[s.prefix()+"WEBHOOK_ADDR"] == "" {
+		missing = append(missing, fmt.Errorf("%sWEBHOOK_ADDR: must be set with %s, because only that address serves webhooks and unsubscribe links",
+			s.prefix(), strings.Join(needing, " and ")))
+	}
 	return missing
+}
+
+// needingWebhookAddr returns the variables that are set, and that are of no use unless others can reach WEBHOOK_ADDR.
+func (s Settings) needingWebhookAddr(vars map[string]string) []string {
+	names := []string{
+		"UNSUBSCRIBE_URL", "TWILIO_CALLBACK_URL", "RESEND_WEBHOOK_SECRET",
+		"SES_WEBHOOK_PASSWORD", "SENDGRID_WEBHOOK_KEY", "POSTMARK_WEBHOOK_PASSWORD", "MAILGUN_WEBHOOK_KEY",
+	}
+	if !s.EmailWebhookDisabled {
+		names = append(names, "EMAIL_WEBHOOK_PASSWORD")
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return vars[s.prefix()+name] == "" })
 }
 
 // Problems returns one error for each wrong value. policies are those of the program's emails, by the names of

@@ -97,8 +97,12 @@ func TestOnlyTheRunningServiceNeedsASenderEncryptionAndAToken(t *testing.T) {
 		"SMTP_ADDR=10.0.0.25:587":        "SMTP_TLS: must be set.* starttls fits",
 		"SMTP_ADDR=localhost.example.test:465;SMTP_USER=shop;SMTP_PASSWORD=hunter2": "SMTP_TLS: must be set.* implicit fits",
 		"BACKUP_SMTP_ADDR=mail.example.test:465":                                    "BACKUP_SMTP_TLS: must be set.* implicit fits",
-		"HTTP_ADDR=:8080":                                                           "HTTP_TOKEN: must be set.*HTTP_AUTH=loopback",
-		"HTTP_ADDR=127.0.0.1:0;HTTP_AUTH=token":                                     "HTTP_TOKEN: must be set",
+		"SES_WEBHOOK_PASSWORD=0123456789abcdef":                                     "WEBHOOK_ADDR: must be set with SES_WEBHOOK_PASSWORD",
+		"POSTMARK_WEBHOOK_PASSWORD=0123456789abcdef":                                "WEBHOOK_ADDR: must be set with POSTMARK_WEBHOOK_PASSWORD",
+		"MAILGUN_WEBHOOK_KEY=0123456789abcdef":                                      "WEBHOOK_ADDR: must be set with MAILGUN_WEBHOOK_KEY",
+		"EMAIL_WEBHOOK_PASSWORD=0123456789abcdef":                                   "WEBHOOK_ADDR: must be set with EMAIL_WEBHOOK_PASSWORD",
+		"HTTP_ADDR=:8080":                       "HTTP_TOKEN: must be set.*HTTP_AUTH=loopback",
+		"HTTP_ADDR=127.0.0.1:0;HTTP_AUTH=token": "HTTP_TOKEN: must be set",
 	} {
 		t.Run(settings, func(t *testing.T) {
 			for prefix, err := range check(t, settings) {
@@ -132,6 +136,8 @@ func TestBothProgramsAcceptWhatCanRun(t *testing.T) {
 		"HTTP_ADDR=:8080;HTTP_TOKEN=0123456789abcdef",
 		"HTTP_ADDR=127.0.0.1:8080;HTTP_AUTH=loopback",
 		"RESEND_URL=not used over SMTP",
+		"SES_WEBHOOK_PASSWORD=0123456789abcdef;WEBHOOK_ADDR=:8082",
+		"EMAIL_WEBHOOK_PASSWORD=0123456789abcdef;EMAIL_WEBHOOK_DISABLED=true",
 		resend + "SMTP_ADDR=;RESEND_URL=http://localhost:1",
 	} {
 		t.Run(settings, func(t *testing.T) {

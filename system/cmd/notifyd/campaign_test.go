@@ -31,15 +31,21 @@ func offers(from, to int) string {
 	return sb.String()
 }
 
-func (p *place) send(id string, body string, args ...string) campaign.Receipt {
+// sendRaw returns what the command prints.
+func (p *place) sendRaw(id string, body string, args ...string) string {
 	p.t.Helper()
 	cmd := p.command("", nil, append([]string{"campaign", "send", id, "--template", "offer"}, args...)...)
 	var out, stderr bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(body), &out, &stderr
 	require.NoError(p.t, cmd.Run(), stderr.String())
 	require.NotContains(p.t, stderr.String(), "@example.test")
+	return out.String()
+}
+
+func (p *place) send(id string, body string, args ...string) campaign.Receipt {
+	p.t.Helper()
 	var r campaign.Receipt
-	require.NoError(p.t, json.Unmarshal(out.Bytes(), &r))
+	require.NoError(p.t, json.Unmarshal([]byte(p.sendRaw(id, body, args...)), &r))
 	return r
 }
 

@@ -174,7 +174,11 @@ func TestEraseLeavesNothingAndSendsNothingAgain(t *testing.T) {
 func TestWithoutAnUnsubscribeURLOnlyAQueuedCampaignGoesOn(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, smtp.Options{})
+	p.env["NOTIFYD_UNSUBSCRIBE_URL"] = "https://mail.shop.example.test/u"
 	p.send("queued", offers(0, 2))
+	current, earlier := contract.CampaignKey("queued", reader(0)), contract.CampaignKey("queued", reader(1))
+	p.exec(`UPDATE notifications SET payload = payload - 'unsubscribe_url' WHERE dedupe_key = $1`, earlier)
+	require.NotContains(t, p.sendRaw("queued", offers(0, 2)), "warnings", "the URL is no other text")
 	delete(p.env, "NOTIFYD_UNSUBSCRIBE_URL")
 	n := p.start(nil)
 
@@ -192,4 +196,7 @@ func TestWithoutAnUnsubscribeURLOnlyAQueuedCampaignGoesOn(t *testing.T) {
 
 	require.Equal(t, map[string]int64{"sent": 2}, p.awaitIdle("queued", "sent").Counts)
 	require.Equal(t, 2, p.count(`SELECT count(*) FROM notifications`))
+	require.Contains(t, p.linkIn(current).String(), "https://mail.shop.example.test/u?key=")
+	require.Contains(t, p.linkIn(earlier).String(), "https://example.test/unsubscribe?key=")
+	require.Equal(t, http.StatusOK, n.click(p.linkIn(current)))
 }

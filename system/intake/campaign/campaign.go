@@ -107,6 +107,8 @@ type Config struct {
 	Batch, Window int
 	// Templates that a campaign may use. nil: the built-in ones.
 	Templates *mail.Templates
+	// UnsubscribeURL is stored with each email, so that the process that sends it need not have the setting.
+	UnsubscribeURL string
 	// Refusal is why the service's settings allow no campaign, or nil. A dry run checks its list all the same.
 	Refusal error
 	// Now is the clock, default time.Now.
@@ -471,7 +473,7 @@ func (in *intake) insert(ctx context.Context, batch []Line) ([]uuid.UUID, []amqp
 }
 
 func (in *intake) row(l Line) (delivery.NewRow, error) {
-	payload, err := marshal(contract.CampaignMail{Template: in.request.Template, Data: l.Data})
+	payload, err := marshal(contract.CampaignMail{Template: in.request.Template, Data: l.Data, UnsubscribeURL: in.service.cfg.UnsubscribeURL})
 	if err != nil {
 		return delivery.NewRow{}, err
 	}

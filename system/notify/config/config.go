@@ -12,7 +12,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -67,7 +66,7 @@ type Config struct {
 	MarketingSMTPRate       float64 `env:"MARKETING_SMTP_RATE" envDefault:"0" zero:"allowed" doc:"as PROVIDER_RATE"`
 	MarketingSMTPDailyQuota int     `env:"MARKETING_SMTP_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"as PROVIDER_DAILY_QUOTA, without a reserve"`
 
-	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" secret:"url" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR; empty: campaigns are refused"`
+	UnsubscribeURL      string `env:"UNSUBSCRIBE_URL" secret:"url" doc:"where the recipient of a marketing email unsubscribes, https (RFC 8058); ?key=<dedupe key>&sig=<signature> is added; pass it on to WEBHOOK_ADDR, which must be set; a campaign keeps the one that it was accepted with; empty: campaigns are refused"`
 	UnsubscribeKey      string `env:"UNSUBSCRIBE_KEY" secret:"all" doc:"signs the unsubscribe links, at least 32 characters; to change it, set OLD,NEW on every instance, and then NEW,OLD; empty: it is made once and kept in the database"`
 	UnsubscribeUnsigned string `env:"UNSUBSCRIBE_UNSIGNED" envDefault:"known" doc:"links without a signature, as earlier releases sent them: known (of campaigns that had rows at the upgrade), all or none"`
 
@@ -119,9 +118,6 @@ func load(vars map[string]string) (Config, error) {
 	vars = envconfig.Copy(vars)
 	c, problems := read(vars)
 	problems = append(problems, c.MissingToRun(vars, c.MarketingLogin())...)
-	if c.ResendWebhookSecret != "" && vars[Prefix+"WEBHOOK_ADDR"] == "" {
-		problems = append(problems, errors.New(Prefix+"WEBHOOK_ADDR: must be set with RESEND_WEBHOOK_SECRET, because only that address accepts webhooks"))
-	}
 	return c, envconfig.Join(Prefix, problems)
 }
 

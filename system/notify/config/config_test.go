@@ -92,6 +92,7 @@ func TestRefused(t *testing.T) {
 		"a policy of the first release":                   {with("MARKETING_POLICY", "hold"), "NOTIFYD_MARKETING_POLICY"},
 		"a retired variable":                              {with("SMTP_STARTTLS", "true"), "NOTIFYD_SMTP_STARTTLS: is retired: replace it with NOTIFYD_SMTP_TLS=starttls"},
 		"webhooks at a random port":                       {with("RESEND_WEBHOOK_SECRET", "whsec_a2V5"), "NOTIFYD_WEBHOOK_ADDR: must be set"},
+		"unsubscribe links at a random port":              {with("UNSUBSCRIBE_URL", "https://example.test/out"), "NOTIFYD_WEBHOOK_ADDR: must be set with UNSUBSCRIBE_URL"},
 		"campaigns in the clear":                          {with("MARKETING_SMTP_ADDR", "news.example.test:465"), "NOTIFYD_MARKETING_SMTP_TLS: must be set"},
 		"delays that fall":                                {with("RETRY_DELAYS", "1m,10s"), "NOTIFYD_RETRY_DELAYS: delay 10s is shorter"},
 		"a delay the broker cannot keep":                  {with("RETRY_DELAYS", "10us"), "not a whole number of milliseconds"},
@@ -192,7 +193,7 @@ func TestOnlyAProvidersWebhookLetsRetriesWaitForEvidence(t *testing.T) {
 	for name, want := range map[string]bool{
 		"SES_WEBHOOK_PASSWORD": true, "POSTMARK_WEBHOOK_PASSWORD": true, "MAILGUN_WEBHOOK_KEY": true, "EMAIL_WEBHOOK_PASSWORD": false,
 	} {
-		cfg, err := load(with(name, "0123456789abcdef0123"))
+		cfg, err := load(with(name, "0123456789abcdef0123", "WEBHOOK_ADDR", ":8082"))
 		require.NoError(t, err)
 		require.Equal(t, want, cfg.Delivery().ProviderWebhook, name)
 	}

@@ -40,6 +40,7 @@ func renderingOf(row delivery.Row) (mail.Rendering, error) {
 	}
 	m, err := contract.DecodeCampaignMail(row.Payload)
 	in.Template, in.Campaign = m.Template, m.Data
+	in.UnsubscribeURL = m.UnsubscribeURL
 	return in, err
 }
 
