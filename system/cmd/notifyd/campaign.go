@@ -44,10 +44,12 @@ func campaignSendCommand(out io.Writer) *cobra.Command {
 		Long: "The list is CSV or TSV with a column such as email, one address per line, or JSON (lines or an array) of\n" +
 			"{\"to\":\"anna@example.test\",\"data\":{\"headline\":\"…\",\"text\":\"…\"}}. The template offer needs headline and text,\n" +
 			"and may have name, locale and link; a custom template needs the fields that it shows.\n" +
-			"They come from the list, or else from the flags. Check the list with --dry-run first. Without it, an\n" +
-			"invalid line ends the command with its number, after the lines before it were accepted. Correct the line and repeat\n" +
-			"the command: nobody gets a second email of the campaign. Once the retention has deleted an email, the id is refused.",
+			"They come from the list, or else from the flags. The whole list is judged first: nothing is stored if a line is\n" +
+			"invalid, or if a column may say who wants the email and is not understood. Decide such a column with --send-if or\n" +
+			"--ignore-column. If you repeat the command, nobody gets a second email of the campaign. Once the retention has\n" +
+			"deleted an email, the id is refused.",
 		Example: `  notifyd campaign send spring-26 --template offer --file subscribers.csv --headline "Half price" --text "Tonight only." --dry-run
+  notifyd campaign send spring-26 --template offer --file orders.csv --send-if 'GDPR=I agree' --ignore-column 'Gift wrap'
   notifyd campaign send spring-26 --template offer --expires-at 2027-12-24T18:00:00Z < recipients.ndjson`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.ID, req.Lines = args[0], cmd.InOrStdin()
@@ -66,7 +68,7 @@ func campaignSendCommand(out io.Writer) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&req.Template, "template", "", "template of the emails: offer, or one of NOTIFYD_TEMPLATES")
 	f.StringVar(&file, "file", "-", "the list: CSV, TSV, plain addresses or JSON; - reads stdin")
-	f.BoolVar(&req.DryRun, "dry-run", false, "name every invalid line, and send nothing")
+	f.BoolVar(&req.DryRun, "dry-run", false, "check and count the list, and send nothing")
 	f.StringVar(&req.Common.Headline, "headline", "", "headline and subject, for each line that has none")
 	f.StringVar(&req.Common.Text, "text", "", "text, for each line that has none")
 	f.StringVar(&req.Common.Link, "link", "", "link, for each line that has none")
@@ -75,6 +77,8 @@ func campaignSendCommand(out io.Writer) *cobra.Command {
 	f.StringVar((*string)(&req.Common.Fields), "fields", "", `fields of your own template, for each line that lacks them: {"code":"SAVE20"}`)
 	f.StringVar(&req.Encoding, "encoding", "", "encoding of a list that is not UTF-8 and has no byte-order mark, such as windows-1252")
 	f.StringVar(&req.AddressColumn, "address-column", "", "name of the column of the addresses, if it is no usual one or there are two")
+	f.StringArrayVar(&req.IgnoreColumns, "ignore-column", nil, "`name` of a column that neither says who wants the email nor fills a field; may be repeated")
+	f.StringArrayVar(&req.SendIf, "send-if", nil, "`column=value` that a row needs to get the email; repeat it for each value and column")
 	f.TimeVar(&sendAfter, "send-after", time.Time{}, []string{time.RFC3339}, "do not send before this time, such as 2026-12-24T08:00:00Z")
 	f.TimeVar(&expiresAt, "expires-at", time.Time{}, []string{time.RFC3339}, "do not send from this time on: emails that still wait become EXPIRED")
 	mayBeEmpty(f, "send-after", "expires-at")
@@ -125,7 +129,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 	return operate(cmd, notify.Campaigns, func(_ context.Context, s *campaign.Service) error {
 		outlive()
 		receipt, err := s.Send(signalled, req)
-		if signalled.Err() != nil {
+		if signalled.Err() != nil && receipt.Read > 0 {
 			err = errors.Join(err, fmt.Errorf("interrupted: the emails that were accepted will be sent. To stop them: notifyd campaign stop %s", req.ID))
 		}
 		return answer(receipt, err)

@@ -200,7 +200,24 @@ func TestCampaignCommandNamesTheLine(t *testing.T) {
 	require.NotContains(t, stderr.String(), "anna")
 	var r campaign.Receipt
 	require.NoError(t, json.Unmarshal(out.Bytes(), &r))
-	require.Equal(t, campaign.Receipt{Campaign: "spring", Read: 3, New: 3}, r)
+	require.Equal(t, campaign.Receipt{Campaign: "spring"}, r)
+}
+
+func TestCampaignFlagsDecideTheColumnsInDoubt(t *testing.T) {
+	t.Parallel()
+	send := func(flags ...string) (string, error) {
+		var out bytes.Buffer
+		cmd := command(&out)
+		cmd.SetArgs(append([]string{"campaign", "send", "spring", "--template", "offer", "--headline", "H", "--text", "T", "--dry-run"}, flags...))
+		cmd.SetIn(strings.NewReader("email;GDPR;Gift, wrapped\na@x.test;Yes, please;no\nb@x.test;No;yes\nc@x.test;OK;no\n"))
+		err := cmd.ExecuteContext(t.Context())
+		return out.String(), err
+	}
+	_, err := send()
+	require.Regexp(t, `(?s)"GDPR".*"Gift, wrapped".*--send-if.*--ignore-column`, err)
+	out, err := send("--send-if", "GDPR=Yes, please", "--send-if", "GDPR=OK", "--ignore-column", "Gift, wrapped")
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)"new": 2,.*"opted_out": 1,`, out)
 }
 
 func TestCampaignDryRunNeedsNoServer(t *testing.T) {
@@ -217,7 +234,7 @@ func TestCampaignDryRunNeedsNoServer(t *testing.T) {
 }
 
 // The input stays open, so only the signal can end the command.
-func TestCampaignIsInterruptedAndNotCorrected(t *testing.T) {
+func TestCampaignIsInterruptedBeforeItsListEnds(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, smtp.Options{})
 	cmd := p.command("", nil, "campaign", "send", "spring", "--template", "offer")
@@ -226,13 +243,34 @@ func TestCampaignIsInterruptedAndNotCorrected(t *testing.T) {
 	in, err := cmd.StdinPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
-	_, err = io.WriteString(in, offers(0, contract.MaxChunk+50))
+	_, err = io.WriteString(in, offers(0, 10_000)) // more than a pipe holds, so the command is reading
 	require.NoError(t, err)
-	p.eventually("a batch is accepted", func() (bool, string) {
-		n := p.count(`SELECT count(*) FROM notifications`)
-		return n >= contract.MaxChunk, fmt.Sprint(n)
+	require.NoError(t, cmd.Process.Signal(os.Interrupt))
+	require.Error(t, cmd.Wait())
+	require.Contains(t, stderr.String(), "send the whole list again")
+	require.Zero(t, p.count(`SELECT count(*) FROM notifications`))
+}
+
+func TestCampaignIsInterruptedAndNotCorrected(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t, smtp.Options{})
+	p.migrate()
+	// The lock makes the first batch wait for the signal.
+	const mails = 20 * contract.MaxChunk
+	tx, err := p.pool.Begin(t.Context())
+	require.NoError(t, err)
+	_, err = tx.Exec(t.Context(), `LOCK TABLE notifications IN SHARE MODE`)
+	require.NoError(t, err)
+	cmd := p.command("", nil, "campaign", "send", "spring", "--template", "offer")
+	var stderr bytes.Buffer
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(offers(0, mails)), io.Discard, &stderr
+	require.NoError(t, cmd.Start())
+	p.eventually("a batch is being stored", func() (bool, string) {
+		return p.count(`SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = 'notifications'::regclass
+			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`) > 0, ""
 	})
 	require.NoError(t, cmd.Process.Signal(os.Interrupt))
+	require.NoError(t, tx.Rollback(t.Context()))
 	require.Error(t, cmd.Wait())
 	require.Contains(t, stderr.String(), "notifyd campaign stop spring")
 	// Each inserted row has its message: no sweeper helps.

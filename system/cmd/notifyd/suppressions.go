@@ -1,14 +1,15 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -74,12 +75,12 @@ func (in *addressInput) flags(cmd *cobra.Command) {
 
 // read calls each for every valid address, and names the invalid lines on stderr. They make the error at the end.
 func (in addressInput) read(cmd *cobra.Command, args []string, report *campaign.Report, each func(string) error) error {
-	return in.open(cmd, args, report, func(list campaign.AddressList) error { return list.Read(report, each) })
+	return in.open(cmd, args, report, func(list campaign.AddressList) error { return list.Read(cmd.Context(), report, each) })
 }
 
 // readSuppressions is read for an import.
 func (in addressInput) readSuppressions(cmd *cobra.Command, args []string, report *campaign.Report, each func(delivery.Suppression) error) error {
-	return in.open(cmd, args, report, func(list campaign.AddressList) error { return list.ReadSuppressions(report, each) })
+	return in.open(cmd, args, report, func(list campaign.AddressList) error { return list.ReadSuppressions(cmd.Context(), report, each) })
 }
 
 func (in addressInput) open(cmd *cobra.Command, args []string, report *campaign.Report, read func(campaign.AddressList) error) error {
@@ -165,9 +166,9 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import [ADDRESS...]", Short: "Suppress the addresses of the arguments, of --file or of stdin; safe to repeat",
 		Long: "Every valid address is suppressed, even if other lines are invalid. Those are named, and the command exits with 1.\n" +
-			"A line that is not in the list's encoding, or has a quote that is not closed, ends the reading.\n" +
+			"Nothing is stored if a line is not in the list's encoding, or has a quote that is not closed.\n" +
 			"If the list has a column such as Status, a row is invalid unless its value is known to mean that the recipient has unsubscribed.\n" +
-			"If a column looks like a status and is not understood, the list is refused: rename the column, or ignore it.\n" +
+			"If a column looks like a status in any of its rows, and is not understood, the list is refused: rename the column, or ignore it.\n" +
 			"A row keeps a known reason that it names, such as BOUNCE or COMPLAINT. The output of list is imported whole, with its hashes and times.",
 		Example: "  notifyd suppressions import --file unsubscribed.csv --dry-run\n  notifyd suppressions import --reason bounced anna@example.test",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -176,19 +177,16 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 				return err
 			}
 			if result.DryRun {
-				keys := map[string]bool{}
+				hashes := addressHashes{}
 				err := in.readSuppressions(cmd, args, &result.Report, func(entry delivery.Suppression) error {
 					result.Read++
-					if !entry.OtherSpelling {
-						keys["campaign:any:"+cmp.Or(entry.Hash, address.Hash(address.Canonical(entry.Address)))] = true
-					}
-					return nil
+					return hashes.add(entry)
 				})
-				known, countErr := countSuppressed(cmd.Context(), slices.Collect(maps.Keys(keys)))
+				var countErr error
+				result.New, countErr = hashes.countNew(cmd.Context())
 				if countErr != nil {
 					result.Warnings = append(result.Warnings, fmt.Sprint("the addresses that are suppressed already count as new: ", countErr))
 				}
-				result.New = len(keys) - known
 				return errors.Join(err, printJSON(out, result))
 			}
 			return operate(cmd, withRowStore, func(ctx context.Context, store rowStore) error {
@@ -217,29 +215,53 @@ func suppressionsImportCommand(out io.Writer) *cobra.Command {
 	}
 	in.flags(cmd)
 	cmd.Flags().StringVar((*string)(&reason), "reason", string(reason), "for the rows that name none: imported, bounced, unsubscribed or complained")
-	cmd.Flags().Func("ignore-column", "`name` of a column that does not say who is subscribed, although it looks so; may be repeated", func(name string) error {
-		in.list.IgnoreColumns += name + "\n"
-		return nil
-	})
+	cmd.Flags().StringArrayVar(&in.list.IgnoreColumns, "ignore-column", nil,
+		"`name` of a column that does not say who is subscribed, although it looks so; may be repeated")
 	cmd.Flags().BoolVar(&result.DryRun, "dry-run", false, "name every invalid line, and change nothing; needs no server")
 	return cmd
 }
 
-// countSuppressed counts the campaign keys whose address is suppressed. Without a database there are none.
-func countSuppressed(ctx context.Context, keys []string) (int, error) {
+// addressHashes are those of a dry run, in 16 bytes each.
+type addressHashes [][16]byte
+
+func (h *addressHashes) add(entry delivery.Suppression) error {
+	if entry.OtherSpelling {
+		return nil
+	}
+	var hash [16]byte
+	_, err := hex.Decode(hash[:], []byte(cmp.Or(entry.Hash, address.Hash(address.Canonical(entry.Address)))))
+	*h = append(*h, hash)
+	return err
+}
+
+// countNew counts the distinct addresses that are not suppressed. Without a database, or with an error, all are new.
+func (h addressHashes) countNew(ctx context.Context) (int, error) {
+	slices.SortFunc(h, func(a, b [16]byte) int { return bytes.Compare(a[:], b[:]) })
+	h = slices.Compact(h)
 	url := os.Getenv(config.Prefix + "DATABASE_URL")
 	if url == "" {
-		return 0, nil
+		return len(h), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	pool, err := notify.Pool(ctx, config.Config{Settings: wiring.Settings{DatabaseURL: url, Instance: "dry-run", Pool: 1}})
 	if err != nil {
-		return 0, err
+		return len(h), err
 	}
 	defer pool.Close()
-	found, err := delivery.New(pool, delivery.Config{}).SuppressedKeys(ctx, keys)
-	return len(found), err
+	known := 0
+	for batch := range slices.Chunk(h, suppressionBatch) {
+		keys := make([]string, len(batch))
+		for i, hash := range batch {
+			keys[i] = "campaign:any:" + hex.EncodeToString(hash[:])
+		}
+		found, err := delivery.New(pool, delivery.Config{}).SuppressedKeys(ctx, keys)
+		if err != nil {
+			return len(h), err
+		}
+		known += len(found)
+	}
+	return len(h) - known, nil
 }
 
 func suppressionsLiftCommand(out io.Writer) *cobra.Command {

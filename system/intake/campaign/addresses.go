@@ -1,12 +1,10 @@
 package campaign
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
-	"strings"
 
 	"mailproof/system/delivery"
 )
@@ -17,16 +15,16 @@ type AddressList struct {
 	Encoding, AddressColumn string // as in [Request]
 	// AnyStatus is for a list that is not one of readers who have left.
 	AnyStatus bool
-	// IgnoreColumns do not say who is subscribed, whatever they look like. Each name ends with a line break.
-	IgnoreColumns string
+	// IgnoreColumns do not say who is subscribed, whatever they look like.
+	IgnoreColumns []string
 }
 
 // Read calls each for every valid address. It goes on after an invalid line: report gets those, and the warnings.
 //
 // If the list has a column such as Status, a row is invalid unless that says that the reader has left.
-// A column that only looks like that makes the list invalid.
-func (a AddressList) Read(report *Report, each func(address string) error) error {
-	return a.read(report, func(one Line) error {
+// If a column only looks like that, or if the list cannot be read to its end, each is not called at all.
+func (a AddressList) Read(ctx context.Context, report *Report, each func(address string) error) error {
+	return a.read(ctx, report, func(one Line) error {
 		if one.To == "" {
 			report.bad(LineError{Line: one.number, Reason: "the entry has only a hash, and this command needs an address"})
 			return nil
@@ -37,31 +35,33 @@ func (a AddressList) Read(report *Report, each func(address string) error) error
 
 // ReadSuppressions is [AddressList.Read] with the reason of each row, or "" if it names no known one. Only the
 // entries that notifyd has exported have a hash and a time, and they may lack the address.
-func (a AddressList) ReadSuppressions(report *Report, each func(delivery.Suppression) error) error {
-	return a.read(report, func(one Line) error {
+func (a AddressList) ReadSuppressions(ctx context.Context, report *Report, each func(delivery.Suppression) error) error {
+	return a.read(ctx, report, func(one Line) error {
 		one.suppression.Address = one.To
 		return each(one.suppression)
 	})
 }
 
-func (a AddressList) read(report *Report, each func(Line) error) error {
+func (a AddressList) read(ctx context.Context, report *Report, each func(Line) error) error {
 	n := &notes{}
 	defer n.writeTo(report)
-	l, err := openLines(Request{
-		Lines: a.Lines, Encoding: a.Encoding, AddressColumn: a.AddressColumn, onlyAddresses: true, anyStatus: a.AnyStatus, ignoreColumns: a.IgnoreColumns,
-	}, n)
+	list, err := newSpool(a.Lines)
 	if err != nil {
 		return err
 	}
-	defer l.close()
+	defer list.close()
+	l, err := a.open(ctx, list, n)
+	if last, ok := errors.AsType[lastLine](err); ok {
+		report.bad(*last.LineError)
+		return fmt.Errorf("the list was not read beyond line %d, so nothing was changed: correct it, and repeat the command", last.Line)
+	}
+	if err != nil {
+		return err
+	}
 	for {
 		one, err := l.next()
 		if errors.Is(err, io.EOF) {
 			return nil
-		}
-		if last, ok := errors.AsType[lastLine](err); ok {
-			report.bad(*last.LineError)
-			return fmt.Errorf("the list was not read beyond line %d: correct it, and repeat the command", last.Line)
 		}
 		if err == nil {
 			err = each(one)
@@ -74,64 +74,25 @@ func (a AddressList) read(report *Report, each func(Line) error) error {
 	}
 }
 
-// parseAddress takes the address of a JSON object, whatever else it holds.
-func (r Request) parseAddress(raw string) (l Line, err error) {
-	if entry, ok := parseExported(raw); ok {
-		if r.ignores("reason") {
-			entry.Reason = ""
-		}
-		return Line{To: entry.Address, suppression: entry}, nil
+// open judges the columns by all rows, and starts a second reading.
+func (a AddressList) open(ctx context.Context, list *spool, n *notes) (*lines, error) {
+	r := Request{Encoding: a.Encoding, AddressColumn: a.AddressColumn, IgnoreColumns: a.IgnoreColumns, onlyAddresses: true}
+	l, err := openLines(list.open(ctx), r, &notes{})
+	if err != nil {
+		return nil, err
 	}
-	var object map[string]any
-	if err := decodeOne(raw, &object); err != nil {
-		return l, err
+	var statuses []importColumn
+	if a.AnyStatus {
+		_, err = survey(l.read, func(int) bool { return false }, func(Line) {})
+	} else {
+		statuses, err = importColumns(l)
 	}
-	found := 0
-	for name, value := range object {
-		if text, ok := value.(string); ok && strings.Contains(text, "@") && (addressName.MatchString(key(name)) || key(name) == "address") {
-			l.To = text
-			found++
-			delete(object, name)
-		}
+	if err != nil {
+		return nil, err
 	}
-	if found != 1 {
-		return l, whyNoAddress(object, found)
+	if l, err = openLines(list.open(ctx), r, n); err != nil {
+		return nil, err
 	}
-	columns := membersOf(object)
-	l.members = &columns
+	l.statuses = statuses
 	return l, nil
-}
-
-// whyNoAddress explains an object in which so many addresses were found, and not one.
-func whyNoAddress(object map[string]any, found int) error {
-	const need = `the object needs one address, in "to", "email" or "address"`
-	if found > 0 {
-		return errors.New(need)
-	}
-	if object["hash"] != nil {
-		return errForeignHash
-	}
-	for _, name := range slices.Sorted(maps.Keys(object)) {
-		if _, isList := object[name].([]any); isList {
-			return fmt.Errorf("%s: if %.60q holds the list, pass only that, for example through jq '.%.60[2]q'", need, name)
-		}
-	}
-	return errors.New(need)
-}
-
-// membersOf returns each member as a column. A nested one is named by its path: it may be the status of something else.
-func membersOf(object map[string]any) (columns []column) {
-	for _, name := range slices.Sorted(maps.Keys(object)) {
-		switch value := object[name].(type) {
-		case nil:
-			columns = append(columns, column{name, []string{"null"}})
-		case map[string]any:
-			for _, c := range membersOf(value) {
-				columns = append(columns, column{fmt.Sprintf("%.100s.%.100s", name, c.name), c.cells})
-			}
-		default:
-			columns = append(columns, column{name, []string{fmt.Sprint(value)}})
-		}
-	}
-	return columns
 }

@@ -24,7 +24,7 @@ func TestAddressListTakesTheExportsOfReadersWhoLeft(t *testing.T) {
 	} {
 		var got []string
 		var report Report
-		require.NoError(t, AddressList{Lines: strings.NewReader(c.list)}.Read(&report, func(a string) error {
+		require.NoError(t, AddressList{Lines: strings.NewReader(c.list)}.Read(t.Context(), &report, func(a string) error {
 			got = append(got, a)
 			return nil
 		}), name)

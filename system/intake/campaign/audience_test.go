@@ -1,6 +1,7 @@
 package campaign
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -12,7 +13,7 @@ import (
 func imported(a AddressList, list string) (taken, said string) {
 	var report Report
 	a.Lines = strings.NewReader(list)
-	err := a.Read(&report, func(address string) error { taken += address; return nil })
+	err := a.Read(context.Background(), &report, func(address string) error { taken += address; return nil })
 	return taken, fmt.Sprint(err, report.BadLines, report.Warnings)
 }
 
@@ -78,8 +79,8 @@ func TestImportTakesListsWithOtherColumns(t *testing.T) {
 func TestImportIgnoresOnlyTheNamedColumns(t *testing.T) {
 	t.Parallel()
 	const list = "email,VIP,Status\na@x.test,yes,gone"
-	for ignored, want := range map[string]string{"vip\n": "", "Status\n": "", "vip\nStatus\n": "a@x.test"} {
-		taken, said := imported(AddressList{IgnoreColumns: ignored}, list)
+	for ignored, want := range map[string]string{"vip": "", "Status": "", "vip Status": "a@x.test"} {
+		taken, said := imported(AddressList{IgnoreColumns: strings.Fields(ignored)}, list)
 		assert.Equal(t, want, taken, said)
 		assert.Equal(t, want == "", strings.Contains(said, "--ignore-column"), said)
 	}
@@ -106,7 +107,7 @@ func TestImportJudgesAMemberByAllItsValues(t *testing.T) {
 			taken, said := imported(AddressList{}, list)
 			assert.NotContains(t, taken, "stays", c)
 			assert.Contains(t, said, c.name)
-			taken, said = imported(AddressList{IgnoreColumns: c.name + "\n"}, list)
+			taken, said = imported(AddressList{IgnoreColumns: []string{c.name}}, list)
 			assert.Contains(t, taken, "stays", said)
 		}
 	}
@@ -144,4 +145,66 @@ func TestImportKnowsAStatusByItsValuesAlone(t *testing.T) {
 		"a@x.test,male,Austin,TX,web,Active Ltd,asked to unsubscribe,manual,2026-01-02,k,main\nb@x.test,female,Gary,IN,app,,,spam,2026-01-03,l,main\n"+
 		"c@x.test,male,Austin,TX,web,,,manual,2026-01-02,m,main\nd@x.test,female,Gary,IN,app,,,spam,2026-01-03,o,main")
 	assert.Equal(t, 4, strings.Count(taken, "@"), said)
+}
+
+func TestImportJudgesAColumnByItsLastRowToo(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		column, stays, left string
+		understood          bool
+	}{
+		{"email_disabled", "false", "true", true},
+		{"email_disabled", "", "true", true},
+		{"Hard Bounce", "", "yes", false},
+		{"Hard Bounce", "", "2026-01-02", false},
+		{"Spam Complaint", "", "x", false},
+		{"bounce_count", "0", "3", false},
+		{"left_at", "", "2026-01-02", false},
+		{"Group", "", "gone", false},
+	} {
+		for _, list := range []string{
+			"email," + c.column + strings.Repeat("\nstays@x.test,"+c.stays, 300) + strings.Repeat("\nleft@x.test,"+c.left, 2),
+			strings.Repeat(fmt.Sprintf(`{"email":"stays@x.test",%q:%q}`+"\n", c.column, c.stays), 300) +
+				strings.Repeat(fmt.Sprintf(`{"email":"left@x.test",%q:%q}`+"\n", c.column, c.left), 2),
+		} {
+			taken, said := imported(AddressList{}, list)
+			if c.understood {
+				assert.Equal(t, "left@x.testleft@x.test", taken, c)
+				continue
+			}
+			assert.Empty(t, taken, c)
+			assert.Contains(t, said, fmt.Sprintf("%q", c.left), c)
+			assert.Contains(t, said, fmt.Sprintf("--ignore-column %q", c.column), c)
+		}
+	}
+}
+
+func TestImportNamesEveryColumnInDoubt(t *testing.T) {
+	t.Parallel()
+	_, said := imported(AddressList{}, "email,Weekly,Daily\na@x.test,yes,no\nb@x.test,no,no")
+	assert.Contains(t, said, `--ignore-column "Weekly"`)
+	assert.Contains(t, said, `--ignore-column "Daily"`)
+}
+
+func TestImportSuppressesOnlyForAnExplicitRefusal(t *testing.T) {
+	t.Parallel()
+	for column, cells := range map[string][]string{
+		"Status":                  {"pending", "unconfirmed", "inactive", "cancelled", "", "non-subscribed", "0", "withdrawn"},
+		"Email Marketing Consent": {"NEVER_SUBSCRIBED", "-1", "2026-01-02", "UNSUBSCRIBED"},
+		"unsubscribed_at":         {"0001-01-01T00:00:00Z", "1970-01-01 00:00:00", "2026-01-02"},
+	} {
+		list := "email," + column
+		for _, cell := range cells[:len(cells)-1] {
+			list += "\nstays@x.test," + cell
+		}
+		taken, said := imported(AddressList{}, list+"\nleft@x.test,"+cells[len(cells)-1])
+		assert.Equal(t, "left@x.test", taken, said)
+	}
+}
+
+func TestImportTakesNothingOfAListThatItCannotReadToTheEnd(t *testing.T) {
+	t.Parallel()
+	taken, said := imported(AddressList{}, "email,Weekly"+strings.Repeat("\nstays@x.test,", 2*headRows)+"\na@x.test,\"open\nleft@x.test,no")
+	assert.Empty(t, taken)
+	assert.Contains(t, said, "nothing was changed")
 }

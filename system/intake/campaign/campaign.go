@@ -1,5 +1,8 @@
 // Package campaign accepts the emails of a marketing campaign: any number in one
-// call, read as a stream.
+// call. It also reads the lists of an import of suppressions.
+//
+// A list is read to its end and judged before anything is stored: an invalid line, or a doubt
+// about who wants the email, refuses all of it. Then it is read again, in batches.
 //
 // For each batch the order is: insert the rows → publish a wake-up message for them
 // (confirmed and mandatory) → mark the rows that an earlier call has inserted as published.
@@ -10,15 +13,17 @@
 //     ([contract.CampaignKey]). The first repeat publishes the waiting rows again, which
 //     the claim makes harmless, and later repeats do not. Once the retention has
 //     deleted a row of the campaign, each call gets [delivery.ErrCampaignPurged].
-//   - Memory is limited by the batches in progress, whatever the length of the call.
+//   - Memory is limited by the batches in progress, and eight bytes for each refusal in the list.
+//     A long list waits in a temporary file.
 //   - Inserted rows are published even if the caller disconnects.
 //   - Emails that may be sent only later get no message here, but one from package
 //     sendafter when they are due.
 //   - A stopped campaign accepts no email (C-14). If the stop comes between this check
 //     and the insert, the worker's claim respects it. The same holds for a suppressed address.
 //
-// Recipients and their data are neither logged nor named in an error. It must not
-// import the AMQP or database client, nor net/http.
+// Recipients and their data are not logged. An error names no recipient, and shows only the
+// values of a column that is in doubt. The package must not import the AMQP or database client,
+// nor net/http.
 package campaign
 
 import (
@@ -61,9 +66,11 @@ var (
 	ErrStopped = errors.New("the campaign was stopped: use a new id")
 	// ErrBody is returned if the lines could not be read to their end.
 	ErrBody = errors.New("recipients not read to the end, send the whole list again: reading failed")
+	// ErrTempFile is returned if a long list cannot be kept until it is judged.
+	ErrTempFile = errors.New("a list of 8 MiB or more needs room in TMPDIR")
 )
 
-// LineError is an invalid line. The lines before it are accepted.
+// LineError is an invalid line.
 type LineError struct {
 	Line   int    `json:"line"` // from 1
 	Reason string `json:"reason"`
@@ -148,6 +155,11 @@ type Request struct {
 	Encoding string
 	// AddressColumn names the column of the addresses. Empty: it has a usual name.
 	AddressColumn string
+	// IgnoreColumns neither say who wants the email, nor fill a field.
+	IgnoreColumns []string
+	// SendIf has conditions such as "Status=paid". A row gets the email only if each column that they name has one
+	// of its values, ignoring case. They replace what the column would mean by its name.
+	SendIf []string
 	// DryRun makes [Service.Send] only check the list.
 	DryRun bool
 	// Report, if not nil, is filled in by the call.
@@ -155,8 +167,6 @@ type Request struct {
 
 	templates     *mail.Templates
 	onlyAddresses bool // see [AddressList]
-	anyStatus     bool
-	ignoreColumns string
 }
 
 // justExpired is how long ago an expiry may be: clocks differ, and a call may be repeated.
@@ -202,15 +212,18 @@ type Receipt struct {
 }
 
 // Send accepts the emails of one call. After nil each of them has a row and, unless it
-// is scheduled for later, a confirmed message. A [LineError], [ErrStopped] or [ErrBody] leaves what came
-// before it accepted in the same sense. After any other error some emails may wait
+// is scheduled for later, a confirmed message. After [ErrInvalid] or a [LineError] nothing is stored. [ErrStopped]
+// or the end of ctx leaves what came before it accepted in the same sense. After any other error some emails may wait
 // for the sweeper, and repeating the call finishes them.
 func (s *Service) Send(ctx context.Context, r Request) (Receipt, error) {
 	r.templates = s.cfg.Templates
+	if r.Report == nil {
+		r.Report = &Report{}
+	}
 	if s.cfg.Refusal != nil && !r.DryRun {
 		return Receipt{Campaign: r.ID}, fmt.Errorf("%w: %w", ErrInvalid, s.cfg.Refusal)
 	}
-	if s.cfg.Refusal != nil && r.Report != nil {
+	if s.cfg.Refusal != nil {
 		r.Report.Warnings = append(r.Report.Warnings, "sending will be refused: "+s.cfg.Refusal.Error())
 	}
 	if r.DryRun {
@@ -227,6 +240,10 @@ func (s *Service) Send(ctx context.Context, r Request) (Receipt, error) {
 	s.cfg.Metrics.Campaign("known", receipt.Known)
 	log := s.cfg.Log.With("campaign", r.ID, "read", receipt.Read, "new", receipt.New, "known", receipt.Known, "suppressed", receipt.Suppressed,
 		"opted_out", receipt.OptedOut)
+	if doubt, ok := errors.AsType[valuesError](err); ok {
+		log.Warn("campaign not accepted", "error", doubt.text)
+		return receipt, err
+	}
 	if err != nil && receipt.Read == 0 {
 		log.Warn("campaign not accepted", "error", err)
 		return receipt, err
@@ -300,7 +317,7 @@ type intake struct {
 	suppressed distinct
 }
 
-// run reads the lines and hands batches on.
+// run judges the list, and then stores it.
 func (in *intake) run(ctx context.Context) error {
 	if err := in.refuseStopped(ctx); err != nil {
 		return err
@@ -308,12 +325,25 @@ func (in *intake) run(ctx context.Context) error {
 	if err := in.refusePurged(ctx); err != nil {
 		return err
 	}
-	in.began = uuid.NewV7()
-	lines, err := openLines(in.request, &in.notes)
+	spool, err := newSpool(in.request.Lines)
 	if err != nil {
 		return err
 	}
-	defer lines.close()
+	defer spool.close()
+	list := wholeList{request: in.request, spool: spool}
+	if _, err := list.judge(ctx, &in.notes, func(Line) {}); err != nil {
+		return err
+	}
+	lines, err := list.open(ctx, &notes{}) // the judge has noted its warnings
+	if err != nil {
+		return err
+	}
+	return in.store(ctx, lines)
+}
+
+// store reads the lines and hands batches on.
+func (in *intake) store(ctx context.Context, lines *lines) error {
+	in.began = uuid.NewV7()
 	// Finish the batches that were read, even if the caller disconnects. Each step has
 	// its own time limit.
 	group, carry := errgroup.WithContext(context.WithoutCancel(ctx))
@@ -335,7 +365,10 @@ func (in *intake) run(ctx context.Context) error {
 		})
 		pace.giveWay(carry, done)
 	}
-	in.count(lines.countOptedOut)
+	in.count(func(r *Receipt) {
+		r.Read += lines.optedOut
+		r.OptedOut = lines.optedOut
+	})
 	// The error of a batch is more useful than the end of the lines.
 	if err := group.Wait(); err != nil {
 		return err

@@ -215,6 +215,14 @@ func TestSend(t *testing.T) {
 	require.NotContains(t, w.log.String(), "@", "a recipient is in the log")
 }
 
+func TestEachRowHasTheUnsubscribeURL(t *testing.T) {
+	t.Parallel()
+	w := newWorld()
+	_, err := w.service(func(c *Config) { c.UnsubscribeURL = "https://x.test/u" }).Send(t.Context(), request(line("a@x")))
+	require.NoError(t, err)
+	require.Contains(t, string(w.rows[contract.CampaignKey("spring", "a@x")].Payload), `"unsubscribe_url":"https://x.test/u"`)
+}
+
 func TestOnlyTheFirstRepeatPublishesTheWaitingRowsAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
@@ -309,12 +317,8 @@ func TestBadLines(t *testing.T) {
 		require.ErrorAs(t, err, &bad, name)
 		require.Equal(t, 5, bad.Line, name)
 		require.Contains(t, bad.Reason, c.reason, name)
-		require.Equal(t, Receipt{Campaign: "spring", Read: 3, New: 3}, r, name)
-		for _, to := range []string{"a@x", "b@x", "e@x"} {
-			row := w.rows[contract.CampaignKey("spring", to)]
-			require.NotNil(t, row, "%s: %s", name, to)
-			require.Len(t, w.wakeUps[row.DedupeKey], 1, "%s: %s", name, to)
-		}
+		require.Equal(t, Receipt{Campaign: "spring"}, r, name)
+		require.Empty(t, w.rows, name)
 		require.NotContains(t, w.log.String(), "@x", name)
 	}
 }
@@ -337,10 +341,24 @@ func TestABodyThatBreaksOff(t *testing.T) {
 	req.Lines = &breaking{strings.NewReader(line("a@x") + "\n" + line("b@x") + "\n" + line("c@x") + "\n" + `{"to":"d@`)}
 	r, err := w.service().Send(t.Context(), req)
 	require.ErrorIs(t, err, ErrBody)
-	require.Equal(t, Receipt{Campaign: "spring", Read: 3, New: 3}, r)
-	for key := range w.rows {
-		require.Len(t, w.wakeUps[key], 1, key)
+	require.Equal(t, Receipt{Campaign: "spring"}, r)
+	require.Empty(t, w.rows)
+}
+
+func TestAnInterruptionEndsTheStoring(t *testing.T) {
+	t.Parallel()
+	w := newWorld()
+	ctx, cancel := context.WithCancel(t.Context())
+	w.hooks["publish"] = cancel
+	var lines []string
+	for i := range 1000 {
+		lines = append(lines, line(fmt.Sprintf("r%d@x", i)))
 	}
+	r, err := w.service().Send(ctx, request(lines...))
+	require.ErrorIs(t, err, context.Canceled)
+	require.Less(t, r.New, 1000)
+	require.Len(t, w.rows, r.New)
+	require.Len(t, w.wakeUps, r.New)
 }
 
 func TestCallerGone(t *testing.T) {
@@ -433,22 +451,18 @@ func TestReadingIsHeldBack(t *testing.T) {
 		w := newWorld()
 		gate := make(chan struct{})
 		body := &endless{most: 1000}
-		req := request()
-		req.Lines = body
-		done := make(chan Receipt, 1)
-		go func() {
-			r, err := w.service(func(c *Config) { c.Store, c.Window = slow{w, gate}, 3 }).Send(t.Context(), req)
-			if err != nil {
-				panic(err)
-			}
-			done <- r
-		}()
+		lines, err := openLines(body, request(), &notes{})
+		require.NoError(t, err)
+		in := &intake{service: w.service(func(c *Config) { c.Store, c.Window = slow{w, gate}, 3 }), request: request()}
+		done := make(chan error, 1)
+		go func() { done <- in.store(t.Context(), lines) }()
 		synctest.Wait()
 		// Three batches under way, and one that was read and waits; the scanner
 		// may hold a line more.
 		require.LessOrEqual(t, body.n, 4*2+1)
 		close(gate)
-		require.Equal(t, Receipt{Campaign: "spring", Read: 1000, New: 1000}, <-done)
+		require.NoError(t, <-done)
+		require.Equal(t, Receipt{Read: 1000, New: 1000}, in.receipt)
 	})
 }
 
@@ -459,7 +473,7 @@ func TestBatchesAreBoundedByBytes(t *testing.T) {
 	for i := range 60 {
 		fmt.Fprintf(&body, `{"to":"r%d@x","data":{"headline":"h","text":%q}}`+"\n", i, long)
 	}
-	l, err := openLines(request(body.String()), &notes{})
+	l, err := openLines(strings.NewReader(body.String()), request(), &notes{})
 	require.NoError(t, err)
 	first, err := l.batch(500)
 	require.NoError(t, err)

@@ -1,186 +1,210 @@
 package campaign
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
+	"hash/maphash"
 	"regexp"
+	"slices"
 	"strings"
 
-	"mailproof/system/delivery"
+	"mailproof/system/contract/address"
 )
-
-// columnKind is what a column of a campaign's list says about who may get the email.
-type columnKind int
-
-const (
-	unrelatedColumn columnKind = iota
-	consentColumn
-	optOutColumn
-	optOutTimeColumn
-	// These two may be about something else, such as an order or an address.
-	plainStatusColumn
-	plainStateColumn
-)
-
-// Names and values, as [key] writes them.
-var (
-	plainStatusName = oneOf(`(email)?(contact|member|list|audience)?(status|statut)`)
-	plainStateName  = oneOf(`(email)?(contact)?state (email)?(contact|member)?estado`)
-	// consentPath is a field of an API that was written as a column, such as email_marketing_consent.state.
-	consentPath = oneOf(`(subscriptions)?` + topic + `+consent` + topic + `*(state|status)?`)
-
-	grantedValue = oneOf(`subscriber marketingcontact allow(ed)? granted given consent(ed)? accepted agreed (single|double|confirmed)optin`)
-	refusedValue = oneOf(`withdrawn revoked denied`)
-	// notOptedOutValue lacks "active" and "confirmed", which may describe the opt-out.
-	notOptedOutValue = oneOf(`subscribed opt(ed)?in allow(ed)?`)
-	noTimeValue      = oneOf(`0+ never`)
-	// noSubscriberValue are the values of a subscription beside those of [subscribedValue] and of an unsubscribe.
-	noSubscriberValue = oneOf(`no[nt]subscribed neversubscribed cleaned`)
-)
-
-var (
-	// recordPrefix begins the name of a column in a CRM's report, as in "Contact: Email Opt Out".
-	recordPrefix = regexp.MustCompile(`(?i)^\s*(contact|lead|customer|person|profile|member|subscriber|user)\s*[:.]`)
-	// marketingSuffix names the kind of email that a column is about, as in "Opted out of email: Marketing Information".
-	marketingSuffix = regexp.MustCompile(`(?i):\s*(marketing|newsletter|promotion)[^:]*$`)
-)
-
-func kindOf(column string) columnKind {
-	withoutPrefix := recordPrefix.ReplaceAllString(column, "")
-	withoutSuffix := marketingSuffix.ReplaceAllString(withoutPrefix, "")
-	return cmp.Or(kindOfName(column), kindOfName(withoutPrefix), kindOfName(withoutSuffix))
-}
-
-func kindOfName(column string) columnKind {
-	switch {
-	case matches(leftAtColumn, crmLeftAtColumn)(column):
-		return optOutTimeColumn
-	case matches(leftColumn, crmLeftColumn)(column):
-		return optOutColumn
-	case matches(plainStatusName)(column):
-		return plainStatusColumn
-	case matches(plainStateName)(column):
-		return plainStateColumn
-	case matches(subscribedColumn, crmSubscribedColumn, statusColumn, crmStateColumn, consentPath)(column):
-		return consentColumn
-	}
-	return unrelatedColumn
-}
-
-// read returns subscribed, left or unclear.
-func (k columnKind) read(cell string) consent {
-	switch k {
-	case optOutColumn:
-		return readOptOut(cell)
-	case optOutTimeColumn:
-		if matches(noTimeValue)(cell) {
-			return subscribed
-		}
-		if byTime(cell) == left {
-			return left
-		}
-		return readOptOut(cell)
-	case plainStateColumn: // NO and ON may be places
-		return readConsentWord(cell)
-	}
-	return readConsent(cell)
-}
-
-func readConsent(cell string) consent {
-	if isEmpty(cell) {
-		return unclear
-	}
-	isYes, ok := parseAnswer(cell)
-	switch {
-	case !ok:
-		return readConsentWord(cell)
-	case isYes:
-		return subscribed
-	}
-	return left
-}
-
-func readConsentWord(cell string) consent {
-	switch {
-	case matches(grantedValue)(cell):
-		return subscribed
-	case matches(refusedValue)(cell):
-		return left
-	}
-	return byStatus(cell)
-}
-
-func readOptOut(cell string) consent {
-	if isEmpty(cell) || isMissingMark(cell) || matches(notOptedOutValue)(cell) {
-		return subscribed
-	}
-	isYes, ok := parseAnswer(cell)
-	switch {
-	case ok && !isYes:
-		return subscribed
-	case ok, byStatus(cell) == left:
-		return left
-	}
-	return unclear
-}
-
-// parseAnswer is [parseBool] without the values that only lose their doubt in a [key], such as -1 and "yes?".
-func parseAnswer(cell string) (isYes, ok bool) {
-	if strings.HasPrefix(trim(cell), "-") || strings.Contains(cell, "?") {
-		return false, false
-	}
-	return parseBool(cell)
-}
-
-// showsSubscription reports that a cell makes a plain Status or State a column of consent. An unsubscribe alone does
-// not do so for a State, whose other values may be places.
-func (k columnKind) showsSubscription(cell string) bool {
-	if matches(subscribedValue)(cell) {
-		return true
-	}
-	return k == plainStatusColumn && matches(reasonValues[delivery.ReasonUnsubscribed], noSubscriberValue)(cell)
-}
 
 // gate is a column that can leave a row out of a campaign.
 type gate struct {
 	index int
+	name  string
 	kind  columnKind
-	// strict is set if an unknown value leaves its row out, as one that refuses does.
+	// values get the email, and no other does. They are those of [Request.SendIf] in lower case, or nil.
+	values []string
+	// strict is set if a row needs a yes. Otherwise only a refusal leaves it out.
 	strict bool
 }
 
-func gatesOf(names []string, to int) (gates []gate) {
-	for i, name := range names {
-		kind := kindOf(name)
-		if i != to && kind != unrelatedColumn {
-			gates = append(gates, gate{index: i, kind: kind, strict: kind != plainStatusColumn && kind != plainStateColumn})
-		}
+func (g gate) read(cell string) consent {
+	if g.values == nil {
+		return g.kind.read(cell)
 	}
-	return gates
+	switch {
+	case slices.Contains(g.values, chosenValue(cell)):
+		return subscribed
+	case readWord(cell) == noConsent:
+		return noConsent
+	}
+	return left
 }
 
-// errOptedOut stands for a row that is valid, and gets no email.
-var errOptedOut = errors.New("the recipient has opted out")
-
-// checkConsent returns [errOptedOut] unless each gate lets the row through, and notes why.
-func (t *table) checkConsent(cells []string, line int) error {
-	for _, g := range t.gates {
-		s := status{column: t.columns.names[g.index], cell: cellAt(cells, g.index)}
-		s.says = g.kind.read(s.cell)
-		switch {
-		case s.says == subscribed, s.says == unclear && !g.strict:
-			continue
-		case s.says == left && g.kind == optOutTimeColumn: // each time would be a warning of its own
-			t.notes.line(line, fmt.Sprintf("skipped: column %.60q says that the recipient wants no marketing", s.column))
-		case s.says == left:
-			t.notes.line(line, fmt.Sprintf("skipped: column %s, so the recipient wants no marketing", s))
-		case isEmpty(s.cell):
-			t.notes.line(line, fmt.Sprintf("skipped: column %.60q is empty, which is no consent", s.column))
-		default:
-			t.notes.line(line, fmt.Sprintf("skipped: column %s, which is not known to allow marketing", s))
-		}
-		return errOptedOut
+// chosenValue is a cell as [Request.SendIf] compares it.
+func chosenValue(cell string) string {
+	if isMissing(cell) {
+		return ""
 	}
+	return lowerCell(cell)
+}
+
+// gatesOf returns the columns that are known by their name, or that the request names.
+func gatesOf(c columns, r Request) ([]gate, error) {
+	chosen := map[int][]string{}
+	for _, condition := range r.SendIf {
+		name, value, ok := strings.Cut(condition, "=")
+		i := slices.Index(c.keys, key(name))
+		switch {
+		case !ok:
+			return nil, fmt.Errorf("%w: %s is %.60q, must be COLUMN=VALUE", ErrInvalid, sendIfFlag, condition)
+		case i < 0:
+			return nil, fmt.Errorf("%w: %s names the column %.60q, which the list does not have", ErrInvalid, sendIfFlag, name)
+		case c.ignored[i]:
+			return nil, fmt.Errorf("%w: %s names the column %.60q, which is ignored", ErrInvalid, sendIfFlag, name)
+		}
+		chosen[i] = append(chosen[i], chosenValue(value))
+	}
+	var gates []gate
+	for i, name := range c.names {
+		g := gate{index: i, name: name, kind: kindOf(name), values: chosen[i]}
+		g.strict = g.values != nil || (g.kind != plainStatusColumn && g.kind != plainStateColumn)
+		isKnown := g.kind != unrelatedColumn && c.fields[i] != fieldTo && !c.ignored[i]
+		if isKnown || g.values != nil {
+			gates = append(gates, g)
+		}
+	}
+	return gates, nil
+}
+
+const (
+	sendIfFlag = "--send-if (over HTTP: send_if)"
+	ignoreFlag = "--ignore-column (over HTTP: ignore_column)"
+)
+
+// audience decides which rows of a campaign's list get the email.
+type audience struct {
+	gates    []gate
+	refusers addressSet // with an explicit no in any row
+}
+
+// audienceOf reads a table to its end. It refuses one that leaves a doubt about who wants the email.
+func audienceOf(l *lines) (*audience, error) {
+	a := &audience{refusers: addressSet{seed: maphash.MakeSeed()}}
+	if l.columns.fields == nil && len(l.request.SendIf) > 0 {
+		return nil, fmt.Errorf("%w: %s needs a table with that column beside the addresses", ErrInvalid, sendIfFlag)
+	}
+	if l.columns.fields == nil {
+		return a, nil
+	}
+	var err error
+	if a.gates, err = gatesOf(l.columns, l.request); err != nil {
+		return nil, err
+	}
+	allows := make([]bool, len(a.gates)) // in any row
+	isWanted := func(i int) bool { return l.columns.isUnused(i) || a.gateAt(i) != nil }
+	all, err := survey(l.read, isWanted, func(one Line) {
+		for i, g := range a.gates {
+			says := g.read(cellAt(one.cells, g.index))
+			allows[i] = allows[i] || says == subscribed
+			if says == left {
+				a.refusers.add(one.To)
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(all) == 0 { // the next reading says why
+		return a, nil
+	}
+	if err := a.refusers.seal(); err != nil {
+		return nil, err
+	}
+	for i, g := range a.gates {
+		a.gates[i].strict = g.strict || all[g.index].hasSubscription
+		if g.values != nil && !allows[i] {
+			return nil, valuesError{
+				text:   fmt.Sprintf("no row has a value that %s names for the column %.60q", sendIfFlag, g.name),
+				values: ". It has " + all[g.index].samples() + ". Repeat the flag for each value",
+			}
+		}
+	}
+	return a, a.refuseDoubts(l.columns, all)
+}
+
+// gateAt returns nil for a column that is none.
+func (a *audience) gateAt(column int) *gate {
+	i := slices.IndexFunc(a.gates, func(g gate) bool { return g.index == column })
+	if i < 0 {
+		return nil
+	}
+	return &a.gates[i]
+}
+
+// whySkipped returns "" for a row that gets the email.
+func (a *audience) whySkipped(one Line) string {
+	for _, g := range a.gates {
+		s := status{column: g.name, cell: cellAt(one.cells, g.index)}
+		s.says = g.read(s.cell)
+		switch {
+		case s.says != left && (s.says != noConsent || !g.strict):
+		case g.values != nil:
+			return fmt.Sprintf("column %.60q has none of the values that get the email", s.column)
+		case s.says == left && countDigits(s.cell) > 3: // each time would be a warning of its own
+			return fmt.Sprintf("column %.60q says that the recipient wants no marketing", s.column)
+		case s.says == left:
+			return fmt.Sprintf("column %s, so the recipient wants no marketing", s)
+		case isMissing(s.cell):
+			return fmt.Sprintf("column %.60q is empty, which is no consent", s.column)
+		default:
+			return fmt.Sprintf("column %s, which is no consent", s)
+		}
+	}
+	if a.refusers.has(one.To) {
+		return "another row says that this recipient wants no marketing"
+	}
+	return ""
+}
+
+// maxRefusers bounds the memory of an [addressSet].
+const maxRefusers = 10_000_000
+
+// addressSet takes eight bytes for each address. If two hashes collide, which happens in less than one of ten million
+// lists with a million rows, a subscriber is left out.
+type addressSet struct {
+	seed   maphash.Seed
+	hashes []uint64
+}
+
+// addressInCell also finds the addresses of an invalid cell, such as 'anna@x' or "anna@x; anna@y".
+var addressInCell = regexp.MustCompile(`[^\s<>,;:"'(][^\s<>,;:"(]*@[^\s<>,;:"'()/]+`)
+
+func (s *addressSet) add(cell string) {
+	if len(s.hashes) > maxRefusers {
+		return
+	}
+	if to, _, err := recipient(cell); err == nil {
+		s.hashes = append(s.hashes, s.hash(to))
+		return
+	}
+	for _, to := range addressInCell.FindAllString(cell, -1) {
+		s.hashes = append(s.hashes, s.hash(to))
+	}
+}
+
+func (s *addressSet) hash(to string) uint64 { return maphash.String(s.seed, address.Canonical(to)) }
+
+// seal ends the adding.
+func (s *addressSet) seal() error {
+	if len(s.hashes) > maxRefusers {
+		return fmt.Errorf("%w: the list has more than %d refusals: import them as suppressions, and remove their rows", ErrInvalid, maxRefusers)
+	}
+	slices.Sort(s.hashes)
 	return nil
+}
+
+func (s *addressSet) has(cell string) bool {
+	if len(s.hashes) == 0 {
+		return false
+	}
+	to, _, err := recipient(cell)
+	if err != nil {
+		return false
+	}
+	_, found := slices.BinarySearch(s.hashes, s.hash(to))
+	return found
 }

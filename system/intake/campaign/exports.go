@@ -1,9 +1,9 @@
 package campaign
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // nullMarks are what databases and data frames write for an empty cell. Their case counts: Null and Nan are names.
@@ -18,9 +18,13 @@ func isMissingMark(cell string) bool {
 	return slices.Contains(nullMarks, trim(cell)) || slices.Contains(missingMarks, trim(cell))
 }
 
-// realName returns "" for a name such as None, or "NULL NULL" of two columns that were joined.
+// isMissing is [isEmpty] for a column that is about consent.
+func isMissing(cell string) bool { return !filled(cell) || isMissingMark(cell) }
+
+// realName returns "" for a name such as None, "NULL NULL" of two columns that were joined, or an order's #1001.
 func realName(name string) string {
-	if every(strings.Fields(name), isMissingMark) {
+	isID := !strings.ContainsFunc(name, unicode.IsLetter) || strings.HasPrefix(name, "#")
+	if isID || every(strings.Fields(name), isMissingMark) {
 		return ""
 	}
 	return name
@@ -35,36 +39,4 @@ func (c columns) withoutPadding(cells []string) []string {
 		cells[last] = strings.TrimRight(cells[last], padding)
 	}
 	return cells
-}
-
-// flagColumn is an unused column that has had nothing but yes and no so far. It may say who has opted out.
-type flagColumn struct {
-	index  int
-	filled bool // one of its cells was not empty
-}
-
-// watchFlags drops the columns in which this row has another value.
-func (t *table) watchFlags(cells []string) {
-	remaining := t.flags[:0]
-	for _, flag := range t.flags {
-		cell := cellAt(cells, flag.index)
-		if filled(cell) && !isMissingMark(cell) {
-			if _, ok := parseBool(cell); !ok {
-				continue
-			}
-			flag.filled = true
-		}
-		remaining = append(remaining, flag)
-	}
-	t.flags = remaining
-}
-
-// warnOfFlags is called after the last row.
-func (t *table) warnOfFlags() {
-	for _, flag := range t.flags {
-		if flag.filled {
-			t.notes.add(fmt.Sprintf("column %.60q has only yes and no, and stops no email: if it says who wants marketing, "+
-				"rename it to Consent or Do Not Email", t.columns.names[flag.index]))
-		}
-	}
 }

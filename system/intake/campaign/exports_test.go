@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -37,13 +36,8 @@ func TestOptedOutReadersAreSkippedAndCounted(t *testing.T) {
 		{"accepts_marketing", "true", "NULL"},
 		{"accepts_marketing", "true", `\N`},
 		{"Marketing Consent", "granted", "withdrawn"},
-		{"Marketing Consent", "1", "-1"},
 		{"Email Marketing Status", "subscribed", "pending"},
-		{"Newsletter", "ja", "nee"},
-		{"Unsubscribed", "NaN", "later"},
-		{"Do Not Email", "", "active"},
 		{"UNSUB_TIME", "0000-00-00 00:00:00", "2026-01-02"},
-		{"unsubscribed_at", "never", "last week"},
 		{"Status", "subscribed", "cleaned"},
 		{"Status", "subscribed", ""},
 		{"Status", "1", "0"},
@@ -54,6 +48,13 @@ func TestOptedOutReadersAreSkippedAndCounted(t *testing.T) {
 		{"Opt-in", "1", "0"},
 		{"Subscription", "active", "blocked"},
 		{"Opt-out date", "", "2026-01-02"},
+		{"Status", "confirmed", "unconfirmed"},
+		{"Status", "active", "cancelled"},
+		{"Subscribed", "2026-09-03 20:19:04", ""},
+		{"Subscribed", "3.9.2026", "0000-00-00 00:00:00"},
+		{"Subscribed", "9/3/26 8:19 PM", "no"},
+		{"Unsubscribed", "0001-01-01T00:00:00Z", "2026-09-03T20:19:04.000Z"},
+		{"email_disabled", "false", "true"},
 	} {
 		w := newWorld()
 		for _, dryRun := range []bool{true, false} {
@@ -106,42 +107,19 @@ func TestMarksOfMissingValuesAreEmptyCells(t *testing.T) {
 		"email,first_name,last_name\na@x.test,Ann,NULL":        {Name: "Ann", Fields: `{"first_name":"Ann"}`},
 		"email,first_name,City\na@x.test,None,None":            {Fields: `{"city":"None"}`},
 		"email,name,City,link,text\na@x.test,\\N,NaN,NULL,\\N": {},
+		"email,name\na@x.test,#1001":                           {},
+		"email,name\na@x.test,#EU1001":                         {},
+		"email,First Name,Last Name\na@x.test,Ann,-":           {Name: "Ann", Fields: `{"first_name":"Ann"}`},
+		"0171 234 <a@x.test>":                                  {},
 		"email,name\na@x.test,None None":                       {},
 		"email,name,City\na@x.test,Nan Null,NA":                {Name: "Nan Null", Fields: `{"city":"NA"}`},
 		`{"to":"a@x.test","data":{"name":"undefined"}}`:        {},
 	} {
 		r := request(body)
 		r.Template, r.templates = "news", templates
-		l, err := openLines(r, &notes{})
+		valid, err := judged(r)
 		require.NoError(t, err, body)
-		one, err := l.next()
-		require.NoError(t, err, body)
-		assert.Equal(t, want, one.Data, body)
-	}
-}
-
-func TestWarningsAboutAnExport(t *testing.T) {
-	t.Parallel()
-	templates := newsTemplate(t)
-	for _, c := range []struct{ body, warning string }{
-		{"email,Weekly\na@x.test,t\nb@x.test,NULL\nc@x.test,f", `"Weekly" has only yes and no`},
-		{"email,SMS Opt Out\na@x.test,true", `"SMS Opt Out" has only yes and no`},
-		{"email,Weekly\n" + strings.Repeat("a@x.test,\n", headRows) + "b@x.test,x", `"Weekly" has only yes and no`},
-		{"email,No. Emails\n" + strings.Repeat("a@x.test,1\n", headRows) + "b@x.test,2", ""},
-	} {
-		r := list(c.body)
-		r.Template = "news"
-		receipt, err := dryRun(t, r, templates)
-		require.NoError(t, err, c.body)
-		assert.Zero(t, receipt.OptedOut, c.body)
-		var warnings string
-		for _, warning := range r.Report.Warnings {
-			if !strings.Contains(warning, "not in the emails") {
-				warnings += warning
-			}
-		}
-		assert.Contains(t, warnings, c.warning)
-		assert.Equal(t, c.warning == "", warnings == "", warnings)
+		assert.Equal(t, want, valid[0].Data, body)
 	}
 }
 

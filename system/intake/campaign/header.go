@@ -31,8 +31,17 @@ type columns struct {
 	header      string
 	names, keys []string
 	fields      []field
-	own         []string       // the template's own field that each column fills, or ""
-	status      []statusReader // of an import; nil for most columns
+	own         []string // the template's own field that each column fills, or ""
+	ignored     []bool   // see [Request.IgnoreColumns]
+}
+
+// isUnused reports that no email shows column i, although it is not ignored.
+func (c columns) isUnused(i int) bool {
+	return c.fields[i] == unused && c.own[i] == "" && !c.ignored[i]
+}
+
+func (r Request) ignores(column string) bool {
+	return slices.ContainsFunc(r.IgnoreColumns, func(ignored string) bool { return key(ignored) == key(column) })
 }
 
 // key is a column's name without case, accents, blanks and punctuation.
@@ -229,17 +238,18 @@ func (t *table) useColumns(to int, r Request) error {
 	c.fields = make([]field, len(c.names))
 	for _, name := range c.names {
 		c.keys = append(c.keys, key(name))
+		c.ignored = append(c.ignored, r.ignores(name))
 	}
 	c.fields[to] = fieldTo
 	if r.onlyAddresses {
 		c.own = make([]string, len(c.names))
-		return t.useImportStatus(to, r)
+		return nil
 	}
 	for _, wantExact := range []bool{true, false} {
 		before := slices.Clone(c.fields)
 		for i, k := range c.keys {
 			f, exact := fieldOf(k, r)
-			if i == to || f == unused || exact != wantExact || slices.Contains(before, f) {
+			if i == to || c.ignored[i] || f == unused || exact != wantExact || slices.Contains(before, f) {
 				continue
 			}
 			if other := slices.Index(c.fields, f); other >= 0 {
@@ -251,20 +261,16 @@ func (t *table) useColumns(to int, r Request) error {
 	if err := c.useOwnFields(r.templates.Fields(r.Template)); err != nil {
 		return err
 	}
-	var ignored []string
+	var unshown []string
 	for i, name := range c.names {
-		if c.fields[i] == unused && c.own[i] == "" && name != "" {
-			ignored = append(ignored, name)
-			if kindOf(name) == unrelatedColumn {
-				t.flags = append(t.flags, flagColumn{index: i})
-			}
+		if c.isUnused(i) && name != "" {
+			unshown = append(unshown, name)
 		}
 	}
-	if len(ignored) > 0 {
-		t.notes.add(fmt.Sprintf("these columns are not in the emails: %.60q", ignored[:min(len(ignored), 100)]))
+	if len(unshown) > 0 {
+		t.notes.add(fmt.Sprintf("these columns are not in the emails: %.60q", unshown[:min(len(unshown), 100)]))
 	}
-	t.gates = gatesOf(c.names, to)
-	return t.settleGates()
+	return nil
 }
 
 // useOwnFields gives {{.first_name}} the column "First Name".
@@ -272,7 +278,7 @@ func (c *columns) useOwnFields(fields []string) error {
 	c.own = make([]string, len(c.names))
 	for _, name := range fields {
 		i := slices.Index(c.keys, key(name))
-		if i < 0 || slices.Contains([]string{"Name", "Headline", "Paragraphs", "Link", "Unsubscribe"}, name) {
+		if i < 0 || c.ignored[i] || slices.Contains([]string{"Name", "Headline", "Paragraphs", "Link", "Unsubscribe"}, name) {
 			continue
 		}
 		if other := slices.Index(c.keys[i+1:], key(name)); other >= 0 {

@@ -23,8 +23,9 @@ type Line struct {
 
 	number int // of the line in the list
 	entry  int // of a JSON array, which may be one line; from 1
-	// members of a JSON object that is imported. A pointer keeps Line comparable.
-	members *[]column
+	// cells are those of a table's row, or the members of a JSON object that is imported. names are those of the
+	// columns so far: a later object may add some.
+	names, cells []string
 	// suppression is what an imported line says beside its address. It has a hash only if notifyd has exported it.
 	suppression delivery.Suppression
 }
@@ -48,8 +49,7 @@ const (
 	maxBatchBytes = 1 << 20
 )
 
-// format returns the next recipient as it is written. After [errOptedOut], or a [LineError] that is no
-// [lastLine], it can go on.
+// format returns the next recipient as it is written. After a [LineError] that is no [lastLine], it can go on.
 type format func() (Line, error)
 
 // lastLine is an invalid line after which the start of the next one is not known.
@@ -62,27 +62,30 @@ type conflictingLine struct{ *LineError }
 
 func (e conflictingLine) Unwrap() error { return e.LineError }
 
-// lines reads the recipients of a list in any of its formats, and checks them.
+// lines is one reading of a list in any of its formats, for a campaign or an import.
 type lines struct {
 	request Request
 	notes   *notes
 	read    format
-	seen    bool // a recipient, valid or not
+	columns columns // of a table
+	seen    bool    // a recipient, valid or not
 
-	optedOut int   // the lines that were skipped
-	spool    spool // of a table
+	// A first reading finds these: one for a campaign, the other for an import.
+	audience *audience
+	statuses []importColumn
+
+	optedOut int // the lines that were skipped
 }
 
-// openLines returns lines that the caller must close.
-func openLines(r Request, n *notes) (*lines, error) {
-	t, err := openText(r.Lines, r.Encoding)
+func openLines(list io.Reader, r Request, n *notes) (*lines, error) {
+	t, err := openText(list, r.Encoding)
 	if err != nil {
 		return nil, err
 	}
 	l := &lines{request: r, notes: n}
 	object := parse
 	if r.onlyAddresses {
-		object = r.parseAddress
+		object = (&objects{request: r}).parse
 	}
 	switch start := t.ahead(2); {
 	case start == "{\n", start == "{\r":
@@ -92,26 +95,22 @@ func openLines(r Request, n *notes) (*lines, error) {
 	case len(start) == 2 && start[0] == '[' && strings.Contains("{\"]\r\n", start[1:]):
 		l.read = jsonValues(t, object, true)
 	default:
-		l.read, err = openTable(t, r, n, &l.spool)
+		table, err := openTable(t, r, n)
 		if err != nil {
-			l.close()
+			return nil, err
 		}
-		return l, err
+		l.read = table.next
+		l.columns = table.columns
 	}
-	if r.onlyAddresses && !r.anyStatus {
-		l.read, err = r.judgeObjects(l.read)
-	}
-	return l, err
+	return l, nil
 }
-
-func (l *lines) close() { l.spool.close() }
 
 var errNoRecipients = fmt.Errorf("%w: the list has no recipients", ErrInvalid)
 
-// next returns a valid recipient, or io.EOF, a [LineError], [ErrInvalid] or [ErrBody].
+// next returns a recipient with a valid address, or io.EOF, a [LineError], [ErrInvalid] or [ErrBody].
 func (l *lines) next() (Line, error) {
 	one, err := l.read()
-	for errors.Is(err, errOptedOut) {
+	for err == nil && l.skips(one) {
 		l.seen = true
 		l.optedOut++
 		one, err = l.read()
@@ -126,16 +125,37 @@ func (l *lines) next() (Line, error) {
 	if err := l.complete(&one); err != nil {
 		return one, one.invalid(err)
 	}
-	if !l.request.onlyAddresses {
-		l.warn(one)
-	}
 	return one, nil
 }
 
-// countOptedOut adds the skipped lines to a receipt, once the reading has ended.
-func (l *lines) countOptedOut(r *Receipt) {
-	r.Read += l.optedOut
-	r.OptedOut = l.optedOut
+// skips reports a row that gets no email. It needs no address, and no valid field.
+func (l *lines) skips(one Line) bool {
+	if l.audience == nil {
+		return false
+	}
+	why := l.audience.whySkipped(one)
+	if why != "" {
+		l.notes.line(one.number, "skipped: "+why)
+	}
+	return why != ""
+}
+
+// nextChecked is next for a campaign, with the checks of the email itself.
+func (l *lines) nextChecked() (Line, error) {
+	one, err := l.next()
+	if err != nil {
+		return one, err
+	}
+	d := one.Data
+	err = l.request.templates.CheckCampaign(l.request.Template, d)
+	if err != nil && l.request.Template == contract.TemplateOffer && (d.Headline == "" || d.Text == "") {
+		err = fmt.Errorf("%w: give it in the list, or once for all with --headline and --text (over HTTP: headline, text)", err)
+	}
+	if err != nil {
+		return one, one.invalid(err)
+	}
+	l.warn(one)
+	return one, nil
 }
 
 // batch returns the next lines. With the last ones it also returns why they end, see next.
@@ -146,38 +166,49 @@ func (l *lines) batch(most int) ([]Line, error) {
 		if err != nil {
 			return out, err
 		}
+		one.cells = nil // they would keep the whole row in memory
 		d := one.Data
 		out, size = append(out, one), size+len(d.Headline)+len(d.Text)+len(d.Name)+len(d.Locale)+len(d.Link)+len(d.Fields)
 	}
 	return out, nil
 }
 
-// complete fills in what the line leaves to the common fields, and checks the result.
+// complete checks the address, and fills in what the line leaves to the common fields.
 func (l *lines) complete(one *Line) error {
 	if one.suppression.Hash != "" { // it was suppressed as it stands
 		return nil
+	}
+	if l.columns.fields != nil {
+		if err := l.columns.fill(one); err != nil {
+			return err
+		}
 	}
 	to, name, err := recipient(one.To)
 	if err != nil {
 		return fmt.Errorf("to: %w", err)
 	}
-	d, common := &one.Data, l.request.Common
-	if one.To = to; l.request.onlyAddresses {
-		return nil
+	one.To = to
+	if l.request.onlyAddresses {
+		return l.checkStatus(one)
 	}
+	d, common := &one.Data, l.request.Common
 	d.Name = cmp.Or(realName(d.Name), realName(name), common.Name)
 	d.Headline = cmp.Or(d.Headline, common.Headline)
 	d.Text = cmp.Or(d.Text, common.Text)
 	d.Link = cmp.Or(trim(d.Link), trim(common.Link))
 	d.Locale = cmp.Or(trim(d.Locale), trim(common.Locale))
-	if d.Fields, err = withCommon(d.Fields, common.Fields); err != nil {
-		return err
-	}
-	err = l.request.templates.CheckCampaign(l.request.Template, *d)
-	if err != nil && l.request.Template == contract.TemplateOffer && (d.Headline == "" || d.Text == "") {
-		return fmt.Errorf("%w: give it in the list, or once for all with --headline and --text (over HTTP: headline, text)", err)
-	}
+	d.Fields, err = withCommon(d.Fields, common.Fields)
 	return err
+}
+
+// checkStatus refuses a row of an import whose recipient may be subscribed, and finds the reason of any other.
+func (l *lines) checkStatus(one *Line) error {
+	if one.cells == nil {
+		return nil
+	}
+	statuses := statusesOf(one.cells, l.statuses)
+	one.suppression.Reason = reasonOf(statuses)
+	return checkLeft(statuses)
 }
 
 // withCommon adds the common fields that a line does not have.

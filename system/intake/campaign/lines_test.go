@@ -2,9 +2,7 @@ package campaign
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,17 +26,24 @@ func list(body string) Request {
 	return r
 }
 
+// judged returns the lines that would get an email, as far as the list is valid.
+func judged(r Request) (valid []Line, err error) {
+	spool, err := newSpool(r.Lines)
+	if err != nil {
+		return nil, err
+	}
+	defer spool.close()
+	r.Report = &Report{}
+	list := wholeList{request: r, spool: spool}
+	_, err = list.judge(context.Background(), &notes{}, func(one Line) { valid = append(valid, one) })
+	return valid, err
+}
+
 // readAll returns "address|name|headline|text" of each recipient.
 func readAll(r Request) (out []string, err error) {
-	l, err := openLines(r, &notes{})
-	for err == nil {
-		var one Line
-		if one, err = l.next(); err == nil {
-			out = append(out, strings.Join([]string{one.To, one.Data.Name, one.Data.Headline, one.Data.Text}, "|"))
-		}
-	}
-	if errors.Is(err, io.EOF) {
-		err = nil
+	valid, err := judged(r)
+	for _, one := range valid {
+		out = append(out, strings.Join([]string{one.To, one.Data.Name, one.Data.Headline, one.Data.Text}, "|"))
 	}
 	return out, err
 }
@@ -97,6 +102,9 @@ func TestCellsAndOptions(t *testing.T) {
 	} {
 		r := list(c.body)
 		r.Encoding, r.AddressColumn = c.encoding, c.column
+		if strings.Contains(want, "Own") {
+			r.Common = contract.CampaignData{}
+		}
 		got, err := readAll(r)
 		require.NoError(t, err, want)
 		require.Equal(t, []string{want}, got)
@@ -162,7 +170,7 @@ func TestUnusualAddressesStayAsTheyAre(t *testing.T) {
 	}
 }
 
-// Wherever a list breaks off, the call fails, and half an address is not used.
+// Wherever a list breaks off, the call fails, and no address is used.
 func TestListsThatBreakOff(t *testing.T) {
 	t.Parallel()
 	for _, body := range []string{"a@x.test\n", "email\n" + strings.Repeat("a@x.test\n", headRows+2), `["a@x.test","a@x.test"]`} {
@@ -171,7 +179,7 @@ func TestListsThatBreakOff(t *testing.T) {
 			r.Lines = &breaking{strings.NewReader(body[:n])}
 			got, err := readAll(r)
 			require.ErrorIs(t, err, ErrBody, body[:n])
-			require.Subset(t, []string{"a@x.test||H|T"}, got)
+			require.Empty(t, got)
 		}
 	}
 }
@@ -179,7 +187,7 @@ func TestListsThatBreakOff(t *testing.T) {
 func TestTheLongestTextFitsALine(t *testing.T) {
 	t.Parallel()
 	text := strings.Repeat(strings.Repeat(`\ud83d\ude00`, 2000)+`\n\n`, 20)
-	got, err := readAll(list(`{"to":"a@x.test","data":{"text":"` + text + `"}}`))
+	got, err := readAll(request(`{"to":"a@x.test","data":{"headline":"H","text":"` + text + `"}}`))
 	require.NoError(t, err)
 	require.Len(t, got, 1)
 }
@@ -209,11 +217,15 @@ func TestColumnsFillTheFieldsOfATemplate(t *testing.T) {
 	templates, err := mail.LoadTemplates(dir)
 	require.NoError(t, err)
 	w := newWorld()
-	r := request("Email;First Name;CODE", "a@x.test;Anna;007", "b@x.test;Bob;", "c@x.test;;1")
-	r.Template, r.Common.Fields = "sale", `{"code":"ALL"}`
-	_, err = w.service(func(c *Config) { c.Templates = templates }).Send(t.Context(), r)
-	require.ErrorContains(t, err, "line 4")
-	require.ErrorContains(t, err, "first_name")
+	send := func(lastRow string) error {
+		r := request("Email;First Name;CODE", "a@x.test;Anna;007", lastRow)
+		r.Template, r.Common.Fields = "sale", `{"code":"ALL"}`
+		_, err := w.service(func(c *Config) { c.Templates = templates }).Send(t.Context(), r)
+		return err
+	}
+	require.Regexp(t, "line 3.*first_name", send("b@x.test;;"))
+	require.ErrorContains(t, send("b@x.test;Bob;1"), `no email would show "code" of --fields`)
+	require.NoError(t, send("b@x.test;Bob;"))
 	require.Contains(t, string(w.rows[contract.CampaignKey("spring", "a@x.test")].Payload), `{"code":"007","first_name":"Anna"}`)
 	require.Contains(t, string(w.rows[contract.CampaignKey("spring", "b@x.test")].Payload), `{"code":"ALL","first_name":"Bob"}`)
 }

@@ -1,88 +1,101 @@
 package campaign
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
-// judgeObjects reads the JSON objects of an import like the rows of a table: the first ones show which
-// members say who is subscribed, and a missing member is an empty cell.
-func (r Request) judgeObjects(read format) (format, error) {
-	type result struct {
-		one Line
-		err error
-	}
-	var head []result
-	cells := map[string][]string{}
-	for len(head) < headRows {
-		one, err := read()
-		head = append(head, result{one, err})
-		if err != nil && (!errors.As(err, new(*LineError)) || errors.As(err, new(lastLine))) {
-			break
+// maxMembers bounds the distinct names of a list's JSON members.
+const maxMembers = 1000
+
+// objects reads the JSON objects of an import like the rows of a table: each member is a column, and a missing one is
+// an empty cell.
+type objects struct {
+	request Request
+	names   []string // in the order in which they first appear
+}
+
+// parse takes the address of a JSON object, whatever else it holds.
+func (o *objects) parse(raw string) (l Line, err error) {
+	if entry, ok := parseExported(raw); ok {
+		if o.request.ignores("reason") {
+			entry.Reason = ""
 		}
-		if one.members != nil {
-			for _, m := range *one.members {
-				cells[m.name] = append(cells[m.name], m.cells...)
+		return Line{To: entry.Address, suppression: entry}, nil
+	}
+	var object map[string]any
+	if err := decodeOne(raw, &object); err != nil {
+		return l, err
+	}
+	found := 0
+	for name, value := range object {
+		if text, ok := value.(string); ok && strings.Contains(text, "@") && (addressName.MatchString(key(name)) || key(name) == "address") {
+			l.To = text
+			found++
+			delete(object, name)
+		}
+	}
+	if found != 1 {
+		return l, whyNoAddress(object, found)
+	}
+	l.cells, err = o.cellsOf(object)
+	l.names = o.names
+	return l, err
+}
+
+func (o *objects) cellsOf(object map[string]any) ([]string, error) {
+	cells := make([]string, len(o.names))
+	for _, m := range membersOf(object) {
+		i := slices.Index(o.names, m.name)
+		switch {
+		case i >= 0:
+			cells[i] = m.value
+		case len(o.names) == maxMembers:
+			return nil, fmt.Errorf("the objects have more than %d different members: pass only the address and its status, for example through jq", maxMembers)
+		default:
+			o.names = append(o.names, m.name)
+			cells = append(cells, m.value)
+		}
+	}
+	return cells, nil
+}
+
+// whyNoAddress explains an object in which so many addresses were found, and not one.
+func whyNoAddress(object map[string]any, found int) error {
+	const need = `the object needs one address, in "to", "email" or "address"`
+	if found > 0 {
+		return errors.New(need)
+	}
+	if object["hash"] != nil {
+		return errForeignHash
+	}
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		if _, isList := object[name].([]any); isList {
+			return fmt.Errorf("%s: if %.60q holds the list, pass only that, for example through jq '.%.60[2]q'", need, name)
+		}
+	}
+	return errors.New(need)
+}
+
+type member struct{ name, value string }
+
+// membersOf names a nested member by its path: it may be the status of something else.
+func membersOf(object map[string]any) (members []member) {
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		short := fmt.Sprintf("%.100s", name)
+		switch value := object[name].(type) {
+		case nil:
+			members = append(members, member{short, "null"})
+		case map[string]any:
+			for _, m := range membersOf(value) {
+				members = append(members, member{fmt.Sprintf("%s.%.100s", short, m.name), m.value})
 			}
+		default:
+			members = append(members, member{short, fmt.Sprint(value)})
 		}
 	}
-	var columns []column
-	for _, name := range slices.Sorted(maps.Keys(cells)) {
-		columns = append(columns, column{name, cells[name]})
-	}
-	readers, err := r.importReaders(columns)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	return func() (one Line, err error) {
-		if len(head) > 0 {
-			one, err, head = head[0].one, head[0].err, head[1:]
-		} else {
-			one, err = read()
-		}
-		if err != nil || one.members == nil {
-			return one, err
-		}
-		members := *one.members
-		statuses := statusesOf(members, columns, readers)
-		err = checkLeft(statuses)
-		if slices.ContainsFunc(members, func(m column) bool { return cells[m.name] == nil }) {
-			own, ownErr := r.checkAlone(members)
-			statuses = append(statuses, own...)
-			err = cmp.Or(checkAgreement(withoutFlagsBesideBounce(statuses)), err, ownErr)
-		}
-		one.suppression.Reason = reasonOf(statuses)
-		if err != nil {
-			return one, one.invalid(err)
-		}
-		return one, nil
-	}, nil
-}
-
-// checkAlone judges an object with members that the first ones did not have.
-func (r Request) checkAlone(members []column) ([]status, error) {
-	readers, err := r.importReaders(members)
-	if err != nil {
-		return nil, err
-	}
-	statuses := statusesOf(members, members, readers)
-	return statuses, checkLeft(statuses)
-}
-
-// statusesOf reads an object, with a reader or nil for each column.
-func statusesOf(members, columns []column, readers []statusReader) []status {
-	cells := make(map[string]string, len(members))
-	for _, m := range members {
-		cells[m.name] = m.cells[0]
-	}
-	var statuses []status
-	for i, c := range columns {
-		if read := readers[i]; read != nil {
-			statuses = append(statuses, status{c.name, cells[c.name], read(cells[c.name])})
-		}
-	}
-	return statuses
+	return members
 }

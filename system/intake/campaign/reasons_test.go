@@ -13,7 +13,7 @@ import (
 
 func readSuppressions(t *testing.T, list, ignored string) (all []delivery.Suppression, report Report) {
 	t.Helper()
-	require.NoError(t, AddressList{Lines: strings.NewReader(list), IgnoreColumns: ignored}.ReadSuppressions(&report, func(s delivery.Suppression) error {
+	require.NoError(t, AddressList{Lines: strings.NewReader(list), IgnoreColumns: strings.Fields(ignored)}.ReadSuppressions(t.Context(), &report, func(s delivery.Suppression) error {
 		all = append(all, s)
 		return nil
 	}), list)
@@ -41,7 +41,7 @@ func TestAnImportedRowKeepsItsReason(t *testing.T) {
 		got, _ := readSuppressions(t, list, "")
 		assert.Equal(t, []delivery.Suppression{{Address: "a@x.test", Reason: want}}, got, list)
 	}
-	got, _ := readSuppressions(t, "email,Reason\na@x.test,BOUNCE", "reason\n")
+	got, _ := readSuppressions(t, "email,Reason\na@x.test,BOUNCE", "reason")
 	assert.Equal(t, []delivery.Suppression{{Address: "a@x.test"}}, got)
 }
 
@@ -84,6 +84,6 @@ func TestColumnsThatDisagreeAreNamed(t *testing.T) {
 	const audience = "email,status,unsubscribed_at\na@x.test,active,2026-03-01\nb@x.test,active,\n"
 	_, report := readSuppressions(t, audience, "")
 	assert.Equal(t, []int{2, 1}, []int{report.Bad, report.Conflicts})
-	got, _ := readSuppressions(t, audience, "status\n")
+	got, _ := readSuppressions(t, audience, "status")
 	assert.Equal(t, []delivery.Suppression{{Address: "a@x.test"}}, got)
 }

@@ -22,12 +22,12 @@ type Report struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// Warnings are about what was accepted, but may not be what the sender meant.
 	Warnings []string `json:"warnings,omitempty"`
-	// Bad counts the invalid lines of a dry run. BadLines are the first 1,000.
+	// Bad counts the invalid lines. BadLines are the first 1,000.
 	Bad      int         `json:"bad,omitempty"`
 	BadLines []LineError `json:"bad_lines,omitempty"`
 	// Conflicts counts those invalid lines of an import whose columns disagree on whether the reader is subscribed.
 	Conflicts int `json:"conflicts,omitempty"`
-	// OnBadLine, if set, gets every invalid line of a dry run, and BadLines stays empty.
+	// OnBadLine, if set, gets every invalid line, and BadLines stays empty.
 	OnBadLine func(LineError) `json:"-"`
 }
 
@@ -57,12 +57,9 @@ func (r *Report) passOver(err error, n *notes) error {
 	return nil
 }
 
-// check is a dry run: it reads the whole list as [Service.Send] does, and stores nothing.
+// check is a dry run: it judges the list as [Service.Send] does, and stores nothing.
 // Receipt.Read counts the valid lines. The error is that of the first invalid one.
 func check(ctx context.Context, r Request, now time.Time, suppressions Suppressions) (Receipt, error) {
-	if r.Report == nil {
-		r.Report = &Report{}
-	}
 	r.Report.DryRun = true
 	receipt, n := Receipt{Campaign: r.ID}, &notes{}
 	defer n.writeTo(r.Report)
@@ -73,36 +70,22 @@ func check(ctx context.Context, r Request, now time.Time, suppressions Suppressi
 	if counts.isPurged(ctx, r.ID) {
 		return receipt, delivery.ErrCampaignPurged
 	}
-	l, err := openLines(r, n)
+	spool, err := newSpool(r.Lines)
 	if err != nil {
 		return receipt, err
 	}
-	defer l.close()
-	var first *LineError
-	for err == nil {
-		var one Line
-		if one, err = l.next(); err == nil {
-			receipt.Read++
-			counts.add(ctx, r.ID, one.To)
-			continue
-		}
-		if first == nil {
-			first, _ = errors.AsType[*LineError](err)
-		}
-		err = r.Report.passOver(err, n)
-	}
+	defer spool.close()
+	list := wholeList{request: r, spool: spool}
+	receipt.OptedOut, err = list.judge(ctx, n, func(one Line) {
+		receipt.Read++
+		counts.add(ctx, r.ID, one.To)
+	})
 	counts.flush(ctx)
 	receipt.New = counts.all.count - counts.existing.count
 	receipt.Known = receipt.Read - receipt.New
 	receipt.Suppressed = counts.suppressed.count
-	l.countOptedOut(&receipt)
-	switch {
-	case !errors.Is(err, io.EOF):
-		return receipt, err
-	case first != nil:
-		return receipt, fmt.Errorf("invalid lines: %d, the first is %w", r.Report.Bad, first)
-	}
-	return receipt, nil
+	receipt.Read += receipt.OptedOut
+	return receipt, err
 }
 
 // notes collects the warnings of a call: each once, with its first line and a count.
@@ -136,9 +119,6 @@ func (n *notes) line(number int, text string) {
 
 // writeTo is called when the call has ended.
 func (n *notes) writeTo(r *Report) {
-	if r == nil {
-		return
-	}
 	for _, o := range n.list {
 		switch {
 		case o.more > 0:

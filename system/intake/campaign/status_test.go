@@ -11,7 +11,7 @@ import (
 func TestOnlyReadersWhoHaveLeftAreImported(t *testing.T) {
 	t.Parallel()
 	taken := func(list string, anyStatus bool) (n int, report Report) {
-		require.NoError(t, AddressList{Lines: strings.NewReader(list), AnyStatus: anyStatus}.Read(&report, func(string) error { n++; return nil }))
+		require.NoError(t, AddressList{Lines: strings.NewReader(list), AnyStatus: anyStatus}.Read(t.Context(), &report, func(string) error { n++; return nil }))
 		return n, report
 	}
 	for list, refusal := range map[string]string{

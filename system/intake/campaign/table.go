@@ -32,30 +32,25 @@ type table struct {
 	notes   *notes
 	seps    string // that may divide the cells; one once it is known
 	head    []row  // read ahead
-	spool   *spool // the rows that were read ahead after the head
 	headErr error  // what ended the reading ahead early
 	columns columns
-	gates   []gate
-	flags   []flagColumn
 	buffer  *bufio.Reader // spares encoding/csv a new one for each row
-
-	onlyAddresses bool // see [AddressList]
 }
 
-func openTable(t *text, r Request, n *notes, s *spool) (format, error) {
-	tb := &table{text: t, notes: n, spool: s, seps: separators, buffer: bufio.NewReader(nil), onlyAddresses: r.onlyAddresses}
+func openTable(t *text, r Request, n *notes) (*table, error) {
+	tb := &table{text: t, notes: n, seps: separators, buffer: bufio.NewReader(nil)}
 	tb.readHead()
 	if errors.Is(tb.headErr, ErrBody) {
 		return nil, tb.headErr
 	}
 	if tb.headErr != nil && t.encodingError() != nil { // the header may be in the part that cannot be read
 		tb.head = nil
-		return tb.next, nil
+		return tb, nil
 	}
 	if err := tb.findHeader(r); err != nil {
 		return nil, err
 	}
-	return tb.next, nil
+	return tb, nil
 }
 
 // sepLine is Excel's way to name the separator.
@@ -153,9 +148,6 @@ func (t *table) nextRow() (row, error) {
 		t.head = t.head[1:]
 		return r, nil
 	}
-	if t.spool.rows > 0 {
-		return t.spool.take()
-	}
 	if t.headErr != nil {
 		return row{}, t.headErr
 	}
@@ -165,9 +157,6 @@ func (t *table) nextRow() (row, error) {
 func (t *table) next() (Line, error) {
 	for {
 		r, err := t.nextRow()
-		if errors.Is(err, io.EOF) {
-			t.warnOfFlags()
-		}
 		if err != nil {
 			return Line{}, err
 		}
@@ -180,14 +169,14 @@ func (t *table) next() (Line, error) {
 		}
 		one := Line{number: r.number}
 		if len(t.columns.names) > 1 {
-			err = t.fill(&one, r)
+			err = t.divide(&one, r)
 		} else {
 			one.To, err = t.onlyCell(r)
 		}
-		if err != nil && !errors.Is(err, errOptedOut) {
+		if err != nil {
 			return one, one.invalid(err)
 		}
-		return one, err
+		return one, nil
 	}
 }
 
@@ -210,7 +199,8 @@ func filled(cell string) bool { return trim(cell) != "" }
 // formulaError is what a spreadsheet saves for a formula that failed.
 var formulaError = regexp.MustCompile(`^#(N/A|NV|NAME\?|(REF|VALUE|DIV/0|NUM|NULL|ERROR|SPILL|WERT|BEZUG)!)$`)
 
-func (t *table) fill(one *Line, r row) error {
+// divide gives a line its cells, and the address as it is written.
+func (t *table) divide(one *Line, r row) error {
 	c := t.columns
 	cells, err := t.cells(r, t.seps)
 	if err != nil {
@@ -219,14 +209,18 @@ func (t *table) fill(one *Line, r row) error {
 	if len(cells) > len(c.names) && slices.ContainsFunc(cells[len(c.names):], filled) {
 		return fmt.Errorf("%d cells, but the header has %d: put a cell that holds %q in quotes", len(cells), len(c.names), t.seps)
 	}
-	cells = c.withoutPadding(cells)
-	t.watchFlags(cells)
-	if err := t.checkStatus(one, cells); err != nil && strings.Contains(r.text, "@") { // else the missing address is the cause
-		return err
-	}
+	one.names = c.names
+	one.cells = c.withoutPadding(cells)
+	one.To = cellAt(one.cells, slices.Index(c.fields, fieldTo))
+	return nil
+}
+
+// fill takes the fields of a line from its cells.
+func (c columns) fill(one *Line) error {
+	var err error
 	var v [fields]string
 	own := map[string]string{}
-	for i, cell := range cells[:min(len(cells), len(c.names))] {
+	for i, cell := range one.cells[:min(len(one.cells), len(c.names))] {
 		f := c.fields[i]
 		if f == unused && c.own[i] == "" {
 			continue

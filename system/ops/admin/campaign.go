@@ -36,7 +36,7 @@ func (s *Server) campaignRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("DELETE /campaigns/{id}", s.stopCampaign)
 }
 
-// sent is the answer to a call. After an error, only the first lines were accepted.
+// sent is the answer to a call. After a 400, nothing was stored.
 type sent struct {
 	Error string `json:"error,omitempty"`
 	Line  int    `json:"line,omitempty"` // that has the error
@@ -71,10 +71,13 @@ func campaignRequest(r *http.Request) (campaign.Request, error) {
 	if err != nil || kind == "text/plain" || kind == "application/x-www-form-urlencoded" || kind == "multipart/form-data" {
 		return req, errors.New("Content-Type must be text/csv (also for TSV and plain addresses), application/x-ndjson or application/json")
 	}
-	q, err := query(r, "template", "expires_at", "send_after", "dry_run", "headline", "text", "link", "locale", "name", "fields", "encoding", "address_column")
+	q, err := query(r, "template", "expires_at", "send_after", "dry_run", "headline", "text", "link", "locale", "name", "fields", "encoding", "address_column",
+		"ignore_column", "send_if")
 	if err != nil {
 		return req, err
 	}
+	req.IgnoreColumns = q["ignore_column"]
+	req.SendIf = q["send_if"]
 	req.Template, req.Encoding, req.AddressColumn = q.Get("template"), q.Get("encoding"), q.Get("address_column")
 	if req.Encoding == "" && strings.HasPrefix(kind, "text/") {
 		req.Encoding = params["charset"]
@@ -130,10 +133,14 @@ func (s *Server) refuseCampaign(w http.ResponseWriter, err error) {
 func (s *Server) campaignFailure(err error) (status int, text string) {
 	var bad *campaign.LineError
 	switch {
+	case errors.Is(err, context.Canceled): // a part may be stored, so it is no 400
 	case errors.Is(err, campaign.ErrInvalid), errors.Is(err, campaign.ErrBody), errors.As(err, &bad):
 		return http.StatusBadRequest, err.Error()
 	case errors.Is(err, campaign.ErrStopped), errors.Is(err, delivery.ErrCampaignPurged):
 		return http.StatusConflict, err.Error()
+	case errors.Is(err, campaign.ErrTempFile):
+		s.cfg.Log.Warn("request about a campaign failed", "error", err)
+		return http.StatusServiceUnavailable, "nothing was stored: " + campaign.ErrTempFile.Error() + " of notifyd"
 	}
 	s.cfg.Log.Warn("request about a campaign failed", "error", err)
 	return http.StatusServiceUnavailable, "the database or RabbitMQ did not answer in time: repeat the request. " +

@@ -66,6 +66,7 @@ func TestCampaignRefusals(t *testing.T) {
 		"purged":      {delivery.ErrCampaignPurged, http.StatusConflict, `{"error":"` + delivery.ErrCampaignPurged.Error() + `","campaign":"x","read":3,"new":2,"known":1}`},
 		"stopped":     {campaign.ErrStopped, http.StatusConflict, `{"error":"the campaign was stopped: use a new id","campaign":"x","read":3,"new":2,"known":1}`},
 		"invalid":     {campaign.ErrInvalid, http.StatusBadRequest, `{"error":"invalid campaign request","campaign":"x","read":3,"new":2,"known":1}`},
+		"interrupted": {errors.Join(campaign.ErrBody, context.Canceled), http.StatusServiceUnavailable, ""},
 		"unavailable": {errors.New("dial tcp: secret"), http.StatusServiceUnavailable, ""},
 	} {
 		ask := asker(t, Config{Campaigns: &campaigns{err: r.err}})
@@ -129,4 +130,13 @@ func TestCampaignOptions(t *testing.T) {
 		require.True(t, a.DryRun, dry)
 		require.Equal(t, []string{"H", "1\n2", "Work", "windows-1250"}, []string{a.Common.Headline, a.Common.Text, a.AddressColumn, a.Encoding})
 	}
+}
+
+func TestCampaignColumnsAreDecidedByRepeatedParameters(t *testing.T) {
+	c := &campaigns{}
+	q := url.Values{"template": {"offer"}, "send_if": {"Status=paid", "Status=Yes, please"}, "ignore_column": {"Link", "VIP"}}
+	status, body := asker(t, Config{Campaigns: c})(http.MethodPost, "/campaigns/x/mails?"+q.Encode(), "text/csv", "a@x")
+	require.Equal(t, http.StatusOK, status, body)
+	require.Equal(t, q["send_if"], c.asked.SendIf)
+	require.Equal(t, q["ignore_column"], c.asked.IgnoreColumns)
 }

@@ -83,6 +83,9 @@ func fromQuery(r *http.Request) (req dlq.Request, err error) {
 	return req, nil
 }
 
+// repeatable parameters are lists.
+var repeatable = []string{"ignore_column", "send_if"}
+
 // query returns the parameters of a request. One that is unknown, malformed or repeated is an
 // error: without it, the answer would be to another question.
 func query(r *http.Request, known ...string) (url.Values, error) {
@@ -94,7 +97,7 @@ func query(r *http.Request, known ...string) (url.Values, error) {
 		if !slices.Contains(known, name) {
 			return nil, fmt.Errorf("unknown parameter %q: use %s", name, strings.Join(known, ", "))
 		}
-		if len(slices.Compact(values)) > 1 {
+		if !slices.Contains(repeatable, name) && len(slices.Compact(values)) > 1 {
 			return nil, fmt.Errorf("parameter %s has several values, must have one", name)
 		}
 	}
