@@ -13,7 +13,6 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
-	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
 
@@ -24,9 +23,12 @@ const (
 	// The emails of so many readers may be sent only after sendLater.
 	laterReaders = 100
 	sendLater    = 10 * time.Second
-	// campaignCall is the shortest duration of one call. It is longer than the gaps between kills,
-	// so the first calls are cut off.
-	campaignCall = 6 * time.Second
+	// campaignCalls is the shortest duration of one caller's calls. It is longer than the gaps between kills,
+	// so some calls are cut off.
+	campaignCalls = 6 * time.Second
+	// readersPerCall divides a list. Nothing of a call is stored before its end, so with one call
+	// no email would be sent until the kills are over.
+	readersPerCall = 250
 	// campaignKills are made while the campaign is taken in and sent.
 	campaignKills = 5
 )
@@ -79,8 +81,8 @@ type twoCallers struct {
 	callers []*runner.Marketing
 	later   *runner.Marketing // is submitted first: whoever submits a reader again changes nothing
 
-	mu  sync.Mutex
-	got []targets.CampaignResult
+	mu           sync.Mutex
+	acknowledged int // callers
 }
 
 var _ faults.Background = (*twoCallers)(nil)
@@ -111,7 +113,6 @@ func newTwoCallers(env *runner.Env) *twoCallers {
 		for _, to := range m.Recipients[:100] {
 			m.Add(strings.Replace(to, "@subscribers.test", "@Subscribers.TEST", 1))
 		}
-		m.Pace = campaignCall
 	}
 	return c
 }
@@ -123,7 +124,7 @@ func (c *twoCallers) Available() error { return c.callers[0].CheckTarget() }
 func (c *twoCallers) Progress() (made, of int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.got), len(c.callers)
+	return c.acknowledged, len(c.callers)
 }
 
 func (c *twoCallers) Inject(ctx context.Context) error {
@@ -142,13 +143,19 @@ func (c *twoCallers) Inject(ctx context.Context) error {
 }
 
 func (c *twoCallers) call(ctx context.Context, m *runner.Marketing) error {
-	got, err := m.HandOver(ctx, time.Time{})
-	if err != nil {
-		return err
+	for readers := range slices.Chunk(m.Recipients, readersPerCall) {
+		part := runner.NewMarketing(c.env, m.ID, "reader", 0)
+		part.Pace = campaignCalls * time.Duration(len(readers)) / time.Duration(len(m.Recipients))
+		for _, to := range readers {
+			part.Add(to)
+		}
+		if _, err := part.HandOver(ctx, time.Time{}); err != nil {
+			return err
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.got = append(c.got, got)
+	c.acknowledged++
 	return nil
 }
 
@@ -156,8 +163,8 @@ func (c *twoCallers) call(ctx context.Context, m *runner.Marketing) error {
 func (c *twoCallers) Witness(context.Context) (faults.Witness, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.got) < len(c.callers) {
-		return faults.Witness{}, fmt.Errorf("%d of %d callers were acknowledged", len(c.got), len(c.callers))
+	if c.acknowledged < len(c.callers) {
+		return faults.Witness{}, fmt.Errorf("%d of %d callers were acknowledged", c.acknowledged, len(c.callers))
 	}
 	stored := 0
 	for _, a := range c.env.Mail.Ledger() {
@@ -168,7 +175,7 @@ func (c *twoCallers) Witness(context.Context) (faults.Witness, error) {
 	if stored == 0 {
 		return faults.Witness{}, nil
 	}
-	return faults.Witness{Text: fmt.Sprintf("%d lines in two calls for %d recipients, %d emails kept by the mail server",
+	return faults.Witness{Text: fmt.Sprintf("%d lines of two callers for %d recipients, %d emails kept by the mail server",
 		len(c.callers[0].Recipients)+len(c.callers[1].Recipients), campaignReaders, stored), Count: stored}, nil
 }
 

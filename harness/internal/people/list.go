@@ -27,13 +27,19 @@ type list struct {
 	body []byte
 	// query has the template, the common fields, and what else the file needs to be read.
 	query url.Values
-	// valid are the readers of the valid lines. The first accepted of them stand before the first invalid line.
+	// valid are the readers of the valid lines.
 	valid    []reader
-	accepted int
-	// skipped counts the lines without consent, and skippedFirst those before the first invalid line.
-	skipped, skippedFirst int
-	invalid               []int    // lines
-	warnings              []string // words of some of them
+	skipped  int      // lines without consent
+	invalid  []int    // lines
+	warnings []string // words of some of them
+}
+
+// accepted are the readers who get the email. One invalid line refuses the whole list.
+func (l list) accepted() []reader {
+	if len(l.invalid) > 0 {
+		return nil
+	}
+	return l.valid
 }
 
 // charset is how a list is saved.
@@ -74,10 +80,13 @@ type writer struct {
 	charset charset
 	text    strings.Builder
 	readers int
+	// unshown are the common fields that no email has so far. The system refuses those.
+	unshown map[string]bool
 }
 
 func newWriter(r *rand.Rand, id string) *writer {
 	w := &writer{r: r, id: id, charset: drawCharset(r), list: list{query: url.Values{"template": {"offer"}}}}
+	w.unshown = map[string]bool{}
 	if w.charset.named != "" {
 		w.query.Set("encoding", w.charset.named)
 	}
@@ -116,6 +125,7 @@ func (w *writer) common(field string) string {
 		"locale": "vi", "name": "Dear reader", "fields": `{"code":"ALL-` + w.id + `"}`,
 	}[field]
 	w.query.Set(field, value)
+	w.unshown[field] = true
 	return value
 }
 
@@ -128,30 +138,28 @@ func (w *writer) write(line string) { w.text.WriteString(line + "\n") }
 func (w *writer) takes(r reader) {
 	if r.name() == "" {
 		r.first = w.query.Get("name")
+		delete(w.unshown, "name")
 	}
 	if r.code == "" && w.query.Has("fields") {
 		r.code = "ALL-" + w.id
+		delete(w.unshown, "fields")
 	}
 	for field, value := range map[string]*string{"headline": &r.headline, "text": &r.text, "link": &r.link, "locale": &r.locale} {
 		if *value == "" {
 			*value = w.query.Get(field)
 		}
+		if *value == w.query.Get(field) {
+			delete(w.unshown, field)
+		}
 	}
-	if w.valid = append(w.valid, r); len(w.invalid) == 0 {
-		w.accepted++
-	}
+	w.valid = append(w.valid, r)
 	if r.locale == "fr" {
 		w.warns(`locale "fr" has no template`)
 	}
 }
 
 // skips notes that the next line is valid, and that its reader gets no email.
-func (w *writer) skips() {
-	w.skipped++
-	if len(w.invalid) == 0 {
-		w.skippedFirst++
-	}
-}
+func (w *writer) skips() { w.skipped++ }
 
 // refuses notes that the next line is invalid.
 func (w *writer) refuses() { w.invalid = append(w.invalid, w.line()) }
@@ -170,6 +178,9 @@ func (w *writer) rows(one func(r reader, wrong bool)) {
 }
 
 func (w *writer) end(lineEnds ...string) list {
+	for field := range w.unshown {
+		w.query.Del(field)
+	}
 	text := strings.ReplaceAll(w.text.String(), "\n", pick(w.r, lineEnds...))
 	if sometimes(w.r, 3) {
 		text = strings.TrimRight(text, "\r\n")

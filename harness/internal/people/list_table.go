@@ -28,14 +28,15 @@ type statusColumn struct {
 	name             string
 	subscribed, left []string
 	unclear          string // a value that says neither
+	waiting          string // one that a campaign skips, although it is no refusal
 }
 
 func statusColumns() []statusColumn {
 	return []statusColumn{
-		{"Status", []string{"subscribed", "Active", "confirmed"}, []string{"unsubscribed", "cleaned", "Abgemeldet", "hard bounce", "5.1.1"}, "inactive"},
-		{"Accepts Email Marketing", []string{"yes", "TRUE", "subscribed"}, []string{"no", "0"}, "maybe"},
-		{"Unsubscribed", []string{"no", "false", ""}, []string{"yes", "1", "x"}, "later"},
-		{"UNSUB_TIME", []string{"", "NULL"}, []string{"2026-03-01 10:00:00"}, ""},
+		{"Status", []string{"subscribed", "Active", "confirmed"}, []string{"unsubscribed", "cleaned", "Abgemeldet", "hard bounce", "5.1.1"}, "inactive", "inactive"},
+		{"Accepts Email Marketing", []string{"yes", "TRUE", "subscribed"}, []string{"no", "0"}, "maybe", "pending"},
+		{"Unsubscribed", []string{"no", "false", ""}, []string{"yes", "1", "x"}, "later", ""},
+		{"UNSUB_TIME", []string{"", "NULL"}, []string{"2026-03-01 10:00:00"}, "", ""},
 	}
 }
 
@@ -183,9 +184,9 @@ func (s *sheet) row(r reader, wrong bool) {
 	switch n := s.r.IntN(4); {
 	case !wrong:
 		s.takes(meant)
-	case n == 0 && s.status != nil && s.status.unclear != "":
-		cells[last] = s.status.unclear
-		s.warns(strconv.Quote(s.status.unclear))
+	case n == 0 && s.status != nil && s.status.waiting != "":
+		cells[last] = s.status.waiting
+		s.warns(strconv.Quote(s.status.waiting))
 		s.skips()
 	case n <= 1 && s.status != nil:
 		cells[last] = pick(s.r, s.status.left...)

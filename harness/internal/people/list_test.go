@@ -24,6 +24,7 @@ func dryRun(t *testing.T, templates *mail.Templates, l list) answer {
 		Common: contract.CampaignData{Headline: q("headline"), Text: q("text"), Link: q("link"), Locale: q("locale"), Name: q("name"), Fields: contract.Fields(q("fields"))},
 	}
 	r.DryRun = true
+	r.SendIf = l.query["send_if"]
 	receipt, refusal := campaign.New(campaign.Config{Templates: templates}).Send(t.Context(), r)
 	said, err := json.Marshal(object{"read": receipt.Read, "opted_out": receipt.OptedOut, "bad_lines": r.Report.BadLines, "warnings": r.Report.Warnings, "error": fmt.Sprint(refusal)})
 	require.NoError(t, err)
@@ -58,7 +59,7 @@ func TestDrawnAudiencesAreReadAsTheyAreMeant(t *testing.T) {
 		var report campaign.Report
 		var left []reader
 		in := campaign.AddressList{Lines: bytes.NewReader(a.body), Encoding: a.query.Get("encoding"), AddressColumn: a.query.Get("address_column")}
-		require.NoError(t, in.Read(&report, func(address string) error {
+		require.NoError(t, in.Read(t.Context(), &report, func(address string) error {
 			left = append(left, reader{address: address})
 			return nil
 		}), "%q", a.body)

@@ -28,10 +28,10 @@ func SubmitLists(ctx context.Context, p *Person) {
 		l := drawList(p.Rand, id)
 		p.expect(ctx, p.submit(id, l, true, false), l.checked())
 		if i%sendEvery == 0 {
-			p.expect(ctx, p.submit(id, l, false, i%commandEvery == 0), l.sent(), p.offers(id, l.query.Get("template"), time.Time{}, l.valid[:l.accepted])...)
+			p.expect(ctx, p.submit(id, l, false, i%commandEvery == 0), l.sent(), p.offers(id, l.query.Get("template"), time.Time{}, l.accepted())...)
 		}
 		if i == 0 {
-			p.expect(ctx, p.request(http.MethodGet, "/campaigns/"+id, nil), done(fmt.Sprintf(`"total":%d,`, l.accepted)))
+			p.expect(ctx, p.request(http.MethodGet, "/campaigns/"+id, nil), done(fmt.Sprintf(`"total":%d,`, len(l.accepted()))))
 		}
 	}
 	p.refusedLists(ctx)
@@ -85,13 +85,15 @@ func (l list) checked() wish {
 // sent is the answer to the list itself.
 func (l list) sent() wish {
 	var stops []string
+	accepted, skipped := len(l.accepted()), l.skipped
 	if len(l.invalid) > 0 {
 		stops = []string{fmt.Sprintf("line %d: ", l.invalid[0])}
+		skipped = 0
 	}
-	return wish{fmt.Sprintf("%d accepted lines, %d skipped ones, and the error %q", l.accepted, l.skippedFirst, stops), func(a answer) bool {
+	return wish{fmt.Sprintf("%d accepted lines, %d skipped ones, and the error %q", accepted, skipped, stops), func(a answer) bool {
 		var r receipt
 		return a.decode(&r) && a.done == (stops == nil) && a.has(stops...) &&
-			r.New+r.Known == l.accepted && r.OptedOut == l.skippedFirst && r.Read == l.accepted+l.skippedFirst
+			r.New+r.Known == accepted && r.OptedOut == skipped && r.Read == accepted+skipped
 	}}
 }
 
@@ -138,6 +140,10 @@ func refusedLists() []refusedList {
 		{"email,name\nANN,\"Ann\nANN,Bob\"\n", "", "not closed"},
 		{"email,name\nANN,\"Ann\"s\nANN,Bob\n", "", "wrong place"},
 		{"email,name\nANN,#REF!\n", "", "formula"},
+		{"email,GDPR Consent\nANN,no\n", "", "--send-if"},
+		{"email,Newsletter\nANN,maybe\n", "", "--ignore-column"},
+		{"email,Plan\nANN,Free\n", "send_if=Plan%3DPro", "no row has"},
+		{"email,text\nANN,Tomorrow.\n", "", "no email would show --text"},
 		{"email,name\nANN,\xc0\xed\xed\xe0\n", "", "not UTF-8"},
 		{"email,name\nANN,Zo\xeb\n", "", "--encoding"},
 		{"email,name\nANN," + strings.Repeat("n", 1<<20), "", "longer than"},
