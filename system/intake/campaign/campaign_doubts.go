@@ -66,7 +66,7 @@ func (a *audience) refuseDoubts(header columns, all []*column) error {
 			why = a.doubtOfUnused(c)
 		}
 		if why != "" {
-			fmt.Fprintf(&doubts, "\n  column %.60q %s: %s", c.name, why, c.samples(append([]string{c.refusal}, c.unclear...)...))
+			fmt.Fprintf(&doubts, "\n  column %.100q %s. Its values: %s", c.name, why, c.samples(append([]string{c.refusal}, c.unclear...)...))
 		}
 	}
 	if doubts.Len() == 0 {
@@ -88,7 +88,7 @@ func (g gate) doubt(c *column) string {
 	case g.values != nil:
 		return ""
 	case g.strict && len(c.unclear) > 0:
-		return "has values that are not understood, which stand first here"
+		return "has " + quote(c.unclear[0]) + ", which is not understood"
 	case g.strict:
 		return ""
 	case c.refusal != "":

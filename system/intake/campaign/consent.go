@@ -19,9 +19,23 @@ type gate struct {
 	values []string
 	// strict is set if a row needs a yes. Otherwise only a refusal leaves it out.
 	strict bool
+	// known has what the first distinct cells say, because a long list repeats a few.
+	known map[string]consent
 }
 
 func (g gate) read(cell string) consent {
+	says, ok := g.known[cell]
+	if ok {
+		return says
+	}
+	says = g.interpret(cell)
+	if len(g.known) < maxValues && len(cell) <= maxValueBytes {
+		g.known[strings.Clone(cell)] = says
+	}
+	return says
+}
+
+func (g gate) interpret(cell string) consent {
 	if g.values == nil {
 		return g.kind.read(cell)
 	}
@@ -60,7 +74,7 @@ func gatesOf(c columns, r Request) ([]gate, error) {
 	}
 	var gates []gate
 	for i, name := range c.names {
-		g := gate{index: i, name: name, kind: kindOf(name), values: chosen[i]}
+		g := gate{index: i, name: name, kind: kindOf(name), values: chosen[i], known: map[string]consent{}}
 		g.strict = g.values != nil || (g.kind != plainStatusColumn && g.kind != plainStateColumn)
 		isKnown := g.kind != unrelatedColumn && c.fields[i] != fieldTo && !c.ignored[i]
 		if isKnown || g.values != nil {

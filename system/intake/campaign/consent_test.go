@@ -161,7 +161,7 @@ func TestADoubtRefusesTheListUntilAFlagDecidesIt(t *testing.T) {
 		assert.Empty(t, to, c)
 		if assert.ErrorIs(t, err, ErrInvalid, c) {
 			assert.ErrorContains(t, err, fmt.Sprintf("column %q", c.column))
-			assert.ErrorContains(t, err, fmt.Sprintf("%.30q", cmp.Or(c.other, c.wants)))
+			assert.ErrorContains(t, err, fmt.Sprintf("%q", cmp.Or(c.other, c.wants)))
 		}
 
 		r := list(body)

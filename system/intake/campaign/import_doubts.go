@@ -111,7 +111,7 @@ func importColumns(l *lines) ([]importColumn, error) {
 		case c.empty == 0 && c.all(saysLeft) && !matches(otherChannel)(c.name):
 			judged[i].read = readWord
 		default:
-			doubts = append(doubts, fmt.Sprintf("\n  column %.60q has %s: rename it, or add --ignore-column %.60[1]q", c.name, c.samples(c.refusal)))
+			doubts = append(doubts, fmt.Sprintf("\n  column %.100q has %s: rename it, or add --ignore-column %.100[1]q", c.name, c.samples(c.refusal)))
 		}
 	}
 	if len(doubts) > 0 {

@@ -159,14 +159,11 @@ func (c *column) any(t trait) bool { return c.some&t != 0 }
 // all reports that there are filled cells, and that each has the trait.
 func (c *column) all(t trait) bool { return c.filled > 0 && c.lacking&t == 0 }
 
-// samples shows some of the values, those of first before the others. It hides an address.
+// samples shows some of the values, those of first before the others.
 func (c *column) samples(first ...string) string {
 	var shown []string
 	for _, value := range slices.Concat(first, c.values) {
-		quoted := fmt.Sprintf("%.30q", value)
-		if strings.Contains(value, "@") {
-			quoted = "an address"
-		}
+		quoted := quote(value)
 		if value != "" && !slices.Contains(shown, quoted) {
 			shown = append(shown, quoted)
 		}
@@ -178,6 +175,14 @@ func (c *column) samples(first ...string) string {
 		shown = append(shown, "empty cells")
 	}
 	return strings.Join(shown, ", ")
+}
+
+// quote shows a cell, unless it has an address.
+func quote(cell string) string {
+	if strings.Contains(cell, "@") {
+		return "an address"
+	}
+	return fmt.Sprintf("%.60q", cell)
 }
 
 // survey reads a list to its end or to a [lastLine], and returns its columns. It calls each for every row that has
