@@ -165,7 +165,8 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 	}
 	var unsubscribe string
 	if r.templates.of(in.Channel).isCampaign(in.Template) {
-		if unsubscribe, err = r.unsubscribe(in); err != nil {
+		unsubscribe, err = r.unsubscribe(in)
+		if err != nil {
 			return parts{}, err
 		}
 	}

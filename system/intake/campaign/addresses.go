@@ -90,7 +90,8 @@ func (a AddressList) open(ctx context.Context, list *spool, n *notes) (*lines, e
 	if err != nil {
 		return nil, err
 	}
-	if l, err = openLines(list.open(ctx), r, n); err != nil {
+	l, err = openLines(list.open(ctx), r, n)
+	if err != nil {
 		return nil, err
 	}
 	l.statuses = statuses

@@ -105,7 +105,8 @@ func audienceOf(l *lines) (*audience, error) {
 		return a, nil
 	}
 	var err error
-	if a.gates, err = gatesOf(l.columns, l.request); err != nil {
+	a.gates, err = gatesOf(l.columns, l.request)
+	if err != nil {
 		return nil, err
 	}
 	allows := make([]bool, len(a.gates)) // in any row

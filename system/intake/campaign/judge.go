@@ -22,10 +22,12 @@ func (w *wholeList) judge(ctx context.Context, n *notes, each func(Line)) (opted
 	if err != nil {
 		return 0, err
 	}
-	if w.audience, err = audienceOf(l); err != nil {
+	w.audience, err = audienceOf(l)
+	if err != nil {
 		return 0, w.reportLastLine(err, n)
 	}
-	if l, err = w.open(ctx, n); err != nil {
+	l, err = w.open(ctx, n)
+	if err != nil {
 		return 0, err
 	}
 	var first *LineError
@@ -33,7 +35,8 @@ func (w *wholeList) judge(ctx context.Context, n *notes, each func(Line)) (opted
 	emails := 0
 	for err == nil {
 		var one Line
-		if one, err = l.nextChecked(); err == nil {
+		one, err = l.nextChecked()
+		if err == nil {
 			emails++
 			flags.add(one.Data)
 			each(one)
