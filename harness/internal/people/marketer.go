@@ -85,7 +85,8 @@ func (l list) checked() wish {
 // sent is the answer to the list itself.
 func (l list) sent() wish {
 	var stops []string
-	accepted, skipped := len(l.accepted()), l.skipped
+	accepted := len(l.accepted())
+	skipped := l.skipped
 	if len(l.invalid) > 0 {
 		stops = []string{fmt.Sprintf("line %d: ", l.invalid[0])}
 		skipped = 0
