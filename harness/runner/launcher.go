@@ -309,7 +309,8 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		return nil, err
 	}
 	if spec.System.Proxies {
-		if c.proxies, err = faults.StartProxies(c.stack); err != nil {
+		c.proxies, err = faults.StartProxies(c.stack)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -352,7 +353,10 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		running.Attempts = func() int { return int(c.server.Totals().Rows + c.sms.Totals().Rows) }
 	}
 	if c.pipeline != nil {
-		running.Brokers, running.Topic, running.Group, running.Vhost = c.stack.Kafka().Brokers(), c.pipeline.Topic(), c.pipeline.Group(), c.pipeline.Vhost()
+		running.Brokers = c.stack.Kafka().Brokers()
+		running.Topic = c.pipeline.Topic()
+		running.Group = c.pipeline.Group()
+		running.Vhost = c.pipeline.Vhost()
 		running.InTransit = c.inTransit
 	}
 	return running, nil
