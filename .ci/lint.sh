@@ -77,7 +77,7 @@ other_systems() {
   done
 }
 # The last release's migrations are unchanged, and its promised Go API still works: see .ci/compatible.
-compatible() { "$GO" -C .ci build -o ../bin/ci/ ./compatible && bin/ci/compatible "$1" 2f55f719; }
+compatible() { "$GO" -C .ci build -o ../bin/ci/ ./compatible && bin/ci/compatible "$1" 7a906158; }
 # Go code that was written after this commit has no compressed statements: see .ci/plain.
 plain() { "$GO" -C .ci build -o ../bin/ci/ ./plain && bin/ci/plain 34a8cde4; }
 quietly() { local out; out=$("$@" 2>&1) || { echo "$out"; return 1; }; }

@@ -73,6 +73,7 @@ func TestLongSavedRunsOfTheReleasesKeepTheirVerdict(t *testing.T) {
 		"3ee7648-chaos": verify.Pass, "d26ea514-chaos": verify.Pass, "c6dccd07-chaos": verify.Pass, "2df4e90e-chaos": verify.Pass,
 		"ecb38825-chaos": verify.Pass, "34a8cde4-chaos": verify.Pass, "1bd41e08-chaos": verify.Pass, "2d12db98-chaos": verify.Pass,
 		"90a51c68-chaos": verify.Pass, "c3b956ae-chaos": verify.Pass, "97e9e85a-chaos": verify.Pass, "2f55f719-chaos": verify.Pass,
+		"7a906158-chaos": verify.Pass, "7a906158-search": verify.Pass,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -142,6 +143,7 @@ func TestSavedRunsOfTestKeepTheirVerdictsWhenEvaluatedAgain(t *testing.T) {
 		"d26ea514-test": verify.Fail, "c6dccd07-test": verify.Pass, "2df4e90e-test": verify.Fail, "ecb38825-test": verify.Fail,
 		"34a8cde4-test": verify.Fail, "1bd41e08-test": verify.Fail, "2d12db98-test": verify.Fail, "90a51c68-test": verify.Fail,
 		"c3b956ae-test": verify.Fail, "97e9e85a-test": verify.Fail, "2f55f719-test": verify.Pass, "2f55f719-test-outage": verify.Pass,
+		"7a906158-test": verify.Pass,
 	} {
 		dir := savedRun(t, name)
 		var saved, again reports.Application

@@ -13,7 +13,10 @@ import (
 
 // Releases returns the commits of the earlier releases, the oldest first.
 func Releases() []string {
-	return []string{firstRelease, "3ee7648", "d26ea514", "c6dccd07", "2df4e90e", "ecb38825", "34a8cde4", "1bd41e08", "2d12db98", "90a51c68", "c3b956ae", "97e9e85a", "2f55f719"}
+	return []string{
+		firstRelease, "3ee7648", "d26ea514", "c6dccd07", "2df4e90e", "ecb38825", "34a8cde4", "1bd41e08", "2d12db98", "90a51c68",
+		"c3b956ae", "97e9e85a", "2f55f719", "7a906158",
+	}
 }
 
 // LastRelease is the only release whose processes may run beside today's, and to which one may roll back.
