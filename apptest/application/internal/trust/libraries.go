@@ -31,6 +31,10 @@ var bundled = []struct{ folders, files []string }{
 	},
 }
 
+// opensslMarks find the folder of an OpenSSL that was installed with a runtime, as by conda, pyenv or Homebrew. A
+// program without variables trusts the cert.pem beside such a file. Any other cert.pem may be a server's own.
+var opensslMarks = []string{"ssl/ct_log_list.cnf", "openssl/ssl/ct_log_list.cnf", "etc/openssl*/ct_log_list.cnf"}
+
 // Where tools keep interpreters and their libraries: below the user's home, and below an application.
 var (
 	inHome = []string{
@@ -40,7 +44,7 @@ var (
 	inApplication = []string{".", "*", "*/*venv", "*/env", "*/vendor"}
 )
 
-// OfLibraries finds the lists of certificates that the libraries of the application in dir bring
+// OfLibraries finds the lists of certificates that the libraries and runtimes of the application in dir bring
 // along. prefixes are more places, such as /usr or a virtual environment. The paths have no links.
 func OfLibraries(dir string, prefixes ...string) (found []string) {
 	prefixes = slices.Concat(prefixes, []string{"/usr", "/usr/local", "/var"}, matching(dir, inApplication))
@@ -48,6 +52,9 @@ func OfLibraries(dir string, prefixes ...string) (found []string) {
 		prefixes = append(prefixes, matching(home, inHome)...)
 	}
 	for _, prefix := range slices.Compact(slices.Sorted(slices.Values(prefixes))) {
+		for _, mark := range matching(prefix, opensslMarks) {
+			found = append(found, matching(filepath.Dir(mark), []string{"cert.pem"})...)
+		}
 		for _, kind := range bundled {
 			for _, folder := range matching(prefix, kind.folders) {
 				found = append(found, matching(folder, kind.files)...)
