@@ -95,8 +95,8 @@ func ownClaim(all []claim, a *evidence.Attempt) *claim {
 	return own
 }
 
-// askedBefore is how long after a pause a claim may commit that was requested before the pause.
-// Its lease began with the request.
+// askedBefore is how long a claim may take to commit after its worker has asked for it, such as before a pause or
+// after a failed connection. Its lease began with the request.
 const askedBefore = int64(time.Second)
 
 // requested is when Postgres received a claim. Postgres commits it also if its process dies after
@@ -110,7 +110,8 @@ func (e *Evidence) requested(c claim) int64 {
 }
 
 // failureCause says what kept the owner of a claim from delivering the email; ""
-// means nothing did. Each cause names this email, or acted while the claim lasted.
+// means nothing did. Each cause names this email, acted while the claim lasted, or made the connection
+// fail that the claim records: see [Evidence.mayRecordDial].
 func (e *Evidence) failureCause(m *Mail, c claim) string {
 	for _, a := range c.attempts {
 		switch {
@@ -165,15 +166,24 @@ func (e *Evidence) failureCause(m *Mail, c claim) string {
 	return ""
 }
 
-// heldUntilGivenUp returns a fault that held a session which began under the claim and
-// had not named its email when the claim ended. The ledger has no attempt of it.
+// mayRecordDial reports whether a claim may record a connection that failed at that time. A sender connects first,
+// and claims an email afterwards, so the failure can precede the claim. Such a claim never costs an attempt.
+func (e *Evidence) mayRecordDial(c claim, failedAt int64) bool {
+	return failedAt >= c.At-askedBefore && failedAt <= c.end+sameInstant && e.costNothing(c)
+}
+
+// heldUntilGivenUp returns a fault that held a session which had not named its email, until the claim ended or
+// the connection for the claim timed out. The ledger has no attempt of it.
 func (e *Evidence) heldUntilGivenUp(c claim) *evidence.Fault {
 	if len(c.attempts) > 0 {
 		return nil
 	}
 	for i := range e.Faults {
 		for _, s := range e.Faults[i].Held {
-			if s.From >= c.At-sameInstant && s.From <= c.end && s.To >= c.end-sameInstant {
+			underClaim := s.From >= c.At-sameInstant && s.From <= c.end && s.To >= c.end-sameInstant
+			timeout := s.From + e.sendLimit()
+			dialTimedOut := s.To >= timeout-sameInstant && e.mayRecordDial(c, timeout)
+			if underClaim || dialTimedOut {
 				return &e.Faults[i]
 			}
 		}
@@ -185,13 +195,17 @@ func (e *Evidence) heldUntilGivenUp(c claim) *evidence.Fault {
 }
 
 // connectionRefused returns a fault that refused every connection while the claim
-// lasted, where the claim led to no attempt at the mail server.
+// lasted or just before, where the claim led to no attempt at the mail server.
 func (e *Evidence) connectionRefused(c claim) *evidence.Fault {
 	if len(c.attempts) > 0 {
 		return nil
 	}
 	return e.faultOf(c.mail.provider(), func(f *evidence.Fault) bool {
-		return slices.ContainsFunc(refusals(f), func(s evidence.Span) bool { return s.From <= c.end && s.To >= c.At })
+		return slices.ContainsFunc(refusals(f), func(s evidence.Span) bool {
+			underClaim := s.From <= c.end && s.To >= c.At
+			beforeClaim := s.To < c.At && e.mayRecordDial(c, s.To)
+			return underClaim || beforeClaim
+		})
 	})
 }
 
@@ -270,14 +284,18 @@ func callingCode(number string) string {
 	return number[:len("+999")]
 }
 
-// rejectedSender returns an attempt that was rejected while the claim lasted and before
-// it had named its recipient, where the claim led to no attempt that names the email.
+// rejectedSender returns an attempt that was rejected before it had named its recipient, while the claim
+// lasted or just before, where the claim led to no attempt that names the email.
 func (e *Evidence) rejectedSender(c claim) *evidence.Attempt {
 	if len(c.attempts) > 0 {
 		return nil
 	}
 	for _, a := range e.Strays.Attempts {
-		if refused(a) && a.Recipient == "" && c.mail.sameChannel(a) && a.From >= c.At-sameInstant && a.To <= c.end+sameInstant {
+		if !refused(a) || a.Recipient != "" || !c.mail.sameChannel(a) {
+			continue
+		}
+		underClaim := a.From >= c.At-sameInstant && a.To <= c.end+sameInstant
+		if underClaim || e.mayRecordDial(c, a.To) {
 			return a
 		}
 	}

@@ -90,3 +90,57 @@ func TestAnSMSMayBePostponedAfterThreeNumbersOfItsCountryHaveFailed(t *testing.T
 		})
 	}
 }
+
+// A sender connects before it claims an email, and then records a failed connection in that email's row.
+func TestAConnectionThatFailedShortlyBeforeAClaimIsItsCause(t *testing.T) {
+	t.Parallel()
+	causes := map[string]func(*mail){
+		"refused":             func(m *mail) { m.cannotConnect() },
+		"its sender rejected": func(m *mail) { m.try(refuse("530 5.7.0 authentication required"), nameless) },
+		"held to the timeout": func(m *mail) { m.heldWhileConnecting(simLease) },
+	}
+	for cause, fail := range causes {
+		for name, c := range map[string]struct {
+			before           time.Duration
+			counted, excused bool
+		}{
+			"7 ms before":              {before: 7 * time.Millisecond, excused: true},
+			"half a second before":     {before: 500 * time.Millisecond, excused: true},
+			"two seconds before":       {before: 2 * time.Second},
+			"and the row counts a try": {before: 500 * time.Millisecond, counted: true},
+		} {
+			t.Run(cause+", "+name, func(t *testing.T) {
+				w := newWorld("at-least-once", "plain")
+				m := w.mail("b1").confirmed()
+				fail(m)
+				m.after(c.before).claimed(worker)
+				if c.counted {
+					m.failed()
+				} else {
+					m.spared(simDelays[0]).after(simDelays[0] + 5*time.Millisecond)
+				}
+				m.claimed(worker).try().sent()
+				res := w.rest().evaluate()
+				require.NotContains(t, foundBy(res), "well-formed-history", explain(res))
+				require.NotContains(t, foundBy(res), "row-is-true", "nothing proves that this claim met the failed connection")
+				require.Equal(t, c.excused, !slices.Contains(foundBy(res), "failures-have-a-cause"), explain(res))
+			})
+		}
+	}
+}
+
+func TestASessionThatWasHeldOnlyBrieflyExplainsNoLaterClaim(t *testing.T) {
+	t.Parallel()
+	w := newWorld("at-least-once", "plain")
+	m := w.mail("b1").confirmed().heldWhileConnecting(50 * time.Millisecond).after(500 * time.Millisecond)
+	m.claimed(worker).spared(simDelays[0]).after(simDelays[0] + 5*time.Millisecond).claimed(worker).try().sent()
+	require.Contains(t, foundBy(w.rest().evaluate()), "failures-have-a-cause")
+}
+
+// heldWhileConnecting is a time in which the mail server holds a session that has not named its email.
+func (m *mail) heldWhileConnecting(d time.Duration) *mail {
+	from := m.w.now
+	m.w.pass(d)
+	m.w.fault("kill-while-held", "notifyd", d).Held = []evidence.Span{{From: from, To: m.w.now}}
+	return m
+}
