@@ -89,7 +89,7 @@ type copyPattern struct {
 	known         int
 	atOnce        int
 	oneConnection int
-	backToBack    int // no attempt for another recipient began between them
+	backToBack    int // no attempt of another email began between them
 	sameID        int // of those withID, which both have a Message-ID
 	withID        int
 	gaps          []time.Duration
@@ -99,14 +99,15 @@ func copyPatternOf(r *facts.Run, found []finding) (p copyPattern) {
 	for _, f := range facts.Filter(found, of(avoidable, queuedTwice, unavoidable)) {
 		copies := storedOf(f.attempts)
 		for i := 1; i < len(copies); i++ {
-			p.add(r, copies[i-1], copies[i])
+			p.add(r, f.attempts, copies[i-1], copies[i])
 		}
 	}
 	slices.Sort(p.gaps)
 	return p
 }
 
-func (p *copyPattern) add(r *facts.Run, first, second facts.Attempt) {
+// add counts two copies that follow each other. own are all attempts of their email.
+func (p *copyPattern) add(r *facts.Run, own []facts.Attempt, first, second facts.Attempt) {
 	count := func(n *int, is bool) {
 		if is {
 			*n++
@@ -124,7 +125,7 @@ func (p *copyPattern) add(r *facts.Run, first, second facts.Attempt) {
 	count(&p.withID, withID)
 	count(&p.sameID, withID && first.MessageID == second.MessageID)
 	count(&p.backToBack, !slices.ContainsFunc(r.Attempts, func(a facts.Attempt) bool {
-		return first.From < a.From && a.From < second.From && a.Recipient != first.Recipient
+		return first.From < a.From && a.From < second.From && !hasAttempt(own, a)
 	}))
 }
 
@@ -141,7 +142,7 @@ func (p copyPattern) String() string {
 	case p.known > 0:
 		text += fmt.Sprintf(" All copies of an email came from one sender%s (%s)%s.", share(p.known, p.pairs), someOf(p.senders, "; "), either(p.oneConnection == p.pairs, ", on one connection", ""))
 	}
-	gap := fmt.Sprintf("and %s %.2f s apart", either(p.pairs == 1, "began", "typically began"), p.gaps[len(p.gaps)/2].Seconds())
+	gap := "and began " + apart(p.gaps)
 	switch {
 	case p.atOnce > 0:
 		text += fmt.Sprintf(" The copies were sent side by side%s, %s.", share(p.atOnce, p.pairs), gap)
@@ -154,6 +155,22 @@ func (p copyPattern) String() string {
 		text += either(p.sameID > 0, " They have the same Message-ID"+share(p.sameID, p.withID)+".", " Each has a Message-ID of its own.")
 	}
 	return strings.TrimSpace(text)
+}
+
+// apart gives the range of sorted gaps, and the median of more than two.
+func apart(gaps []time.Duration) string {
+	seconds := func(d time.Duration) string { return fmt.Sprintf("%.2f", d.Seconds()) }
+	n := len(gaps)
+	shortest := seconds(gaps[0])
+	longest := seconds(gaps[n-1])
+	switch {
+	case shortest == longest:
+		return shortest + " s apart"
+	case n == 2:
+		return shortest + " and " + longest + " s apart"
+	}
+	median := (gaps[(n-1)/2] + gaps[n/2]) / 2
+	return fmt.Sprintf("%s to %s s apart (median %s s)", shortest, longest, seconds(median))
 }
 
 // compareRetries says that the application retried one temporary error in this test, and not the one that an email got.

@@ -265,6 +265,8 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	note(f.Delayed > 0, "%s arrived only after mailproof had moved the application's clock forward, so the delay was not measured: it is at least %s, the real wait, and at most %s.",
 		Emails(f.Delayed), About(longest.real), About(longest.took))
 	note(differ > 0 && f.Unexpected == 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
+	usualOrders := j.usualOrders()
+	note(r.Skipped == "" && len(r.Orders) > 0 && len(r.Orders) < usualOrders, "Only %d of the usual %d orders were placed in this run.", len(r.Orders), usualOrders)
 	note(r.RecoveredOrders() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.RecoveredOrders(), len(r.Orders))
 	note(f.OrdersFailed > r.RecoveredOrders() && !r.FaultFree(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
 		f.OrdersFailed-r.RecoveredOrders(), len(r.Orders), theirs)
@@ -280,6 +282,14 @@ func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
 	notes = append(notes, openNotes(j.Run)...)
 	note(flood.verdict == verify.Pass, "%s.", flood.reason)
 	return append(notes, cancelNotes(j.Run)...)
+}
+
+// usualOrders is the number of orders in a run without a fault.
+func (j *judgement) usualOrders() int {
+	if len(j.FaultFreeRuns) == 0 {
+		return 0
+	}
+	return len(j.FaultFreeRuns[0].Orders)
 }
 
 // maxEmails limits the timelines per fault.

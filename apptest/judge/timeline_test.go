@@ -80,11 +80,24 @@ func TestTheTimelineOfAMissingEmailCoversItsWait(t *testing.T) {
 	require.InDelta(t, 60, end.Seconds-clock.Seconds, 0.01)
 }
 
-func TestOneGapBetweenCopiesIsNotCalledTypical(t *testing.T) {
+func TestNoSingleGapBetweenCopiesStandsForAll(t *testing.T) {
 	one := copyPattern{pairs: 1, atOnce: 1, gaps: []time.Duration{3 * time.Second}}
 	require.Equal(t, "The copies were sent side by side, and began 3.00 s apart.", one.String())
 	several := copyPattern{pairs: 3, atOnce: 2, gaps: []time.Duration{0, time.Second, time.Minute}}
-	require.Equal(t, "The copies were sent side by side for 2 of 3 extra copies, and typically began 1.00 s apart.", several.String())
+	require.Equal(t, "The copies were sent side by side for 2 of 3 extra copies, and began 0.00 to 60.00 s apart (median 1.00 s).", several.String())
+	require.Equal(t, "0.02 and 1.57 s apart", apart([]time.Duration{20 * time.Millisecond, 1570 * time.Millisecond}))
+}
+
+func TestAnotherEmailToTheSameCustomerCountsAsBetweenTwoCopies(t *testing.T) {
+	receipt := func(id int64) facts.Attempt { return facts.Attempt{ID: id, From: id, Recipient: "ann@shop.test"} }
+	own := []facts.Attempt{receipt(1), receipt(2), receipt(4)}
+	ticket := facts.Attempt{ID: 3, From: 3, Recipient: "ann@shop.test"}
+	for want, all := range map[string][]facts.Attempt{"no other email between": own, "other emails between": append(own, ticket)} {
+		r := &facts.Run{Record: &facts.Record{}, History: &facts.History{Attempts: all}}
+		var p copyPattern
+		p.add(r, own, own[0], own[2])
+		require.Contains(t, p.String(), want)
+	}
 }
 
 func TestADuplicateAtResendDoesNotClaimThatTheFirstAttemptHadAKey(t *testing.T) {
@@ -115,4 +128,18 @@ func TestATimelineShowsThatTheLaterCopyHadWaitedForItsGreeting(t *testing.T) {
 func TestATimelineTellsAResetFromAClose(t *testing.T) {
 	require.Contains(t, describe(facts.Attempt{To: 1, Fault: "rcpt:reset"}), "reset the connection")
 	require.Contains(t, describe(facts.Attempt{To: 1, Fault: "rcpt:drop"}), "closed the connection")
+}
+
+func TestARunWithFewerOrdersThanUsualSaysSo(t *testing.T) {
+	for _, leftOut := range []int{0, 1} {
+		f := Judge(tell(1, Settings{}, func(s *story) {
+			for n := 1; n <= customers; n++ {
+				if !s.broken() || n <= customers-leftOut {
+					s.order(n, "")
+					s.confirm(n)
+				}
+			}
+		}))
+		require.Equal(t, leftOut > 0, strings.Contains(strings.Join(f.Notes, " "), "orders were placed"), f.Notes)
+	}
 }
