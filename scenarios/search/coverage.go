@@ -167,12 +167,16 @@ func (c Coverage) clone() Coverage {
 // Table has a line for each fault, and a column for each state. Below it stand the pairs that were not visited.
 func (c Coverage) Table(monolith bool) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%-24s", "emails when it began")
+	width := 0
+	for _, fault := range runner.ScheduledFaults(monolith) {
+		width = max(width, len(fault))
+	}
+	fmt.Fprintf(&b, "%-*s", width, "fault, and emails then in")
 	for _, state := range runner.States(monolith) {
-		fmt.Fprintf(&b, " %9s", strings.ToLower(state))
+		fmt.Fprintf(&b, " %9s", state)
 	}
 	for _, fault := range runner.ScheduledFaults(monolith) {
-		fmt.Fprintf(&b, "\n%-24s", fault)
+		fmt.Fprintf(&b, "\n%-*s", width, fault)
 		for _, state := range runner.States(monolith) {
 			n := "·"
 			if v := c[fault][state]; !meets(fault, state) {
