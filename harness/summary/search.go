@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"maps"
 	"path"
 	"slices"
 
@@ -34,6 +35,8 @@ type Search struct {
 	Code *Code `json:"code,omitempty"`
 	// Runs are those of the schedules, in the order in which they ended. Runs up to 2f55f719 have none.
 	Runs []SearchRun `json:"runs,omitempty"`
+	// FaultTexts say what each fault of Runs does. Runs up to 7a906158 have none.
+	FaultTexts map[string]string `json:"fault_texts,omitempty"`
 	// Repeated are the schedules that ran again alone.
 	Repeated []Repeated `json:"repeated,omitempty"`
 	// Story tells of the schedule that failed, and Command runs it again.
@@ -64,8 +67,15 @@ type SearchRun struct {
 	Target    string         `json:"target"`
 	Variant   string         `json:"variant"`
 	LogReader bool           `json:"log_reader"`
-	Faults    []string       `json:"faults"`
 	Verdict   verify.Verdict `json:"verdict"`
+	// Faults has a name for each fault of the schedule. Runs up to 7a906158 name each kind once, and lack what follows.
+	Faults []string `json:"faults"`
+	// NoEffect names the faults that left no evidence of an effect.
+	NoEffect []string `json:"no_effect,omitempty"`
+	// Seconds is the time from the start of its services to its verdict.
+	Seconds float64 `json:"seconds,omitempty"`
+	// Outcomes include marketing.
+	Outcomes verify.Outcomes `json:"outcomes,omitzero"`
 }
 
 // Repeated is a schedule that had no verdict at first.
@@ -99,6 +109,10 @@ func (s *Search) Add(next *Search, dir string) {
 	s.Tried = union(s.Tried, next.Tried)
 	s.NotTried = slices.DeleteFunc(union(s.NotTried, next.NotTried), func(name string) bool { return slices.Contains(s.Tried, name) })
 	s.Coverage += "\n" + dir + "\n" + next.Coverage
+	if s.FaultTexts == nil {
+		s.FaultTexts = maps.Clone(next.FaultTexts)
+	}
+	maps.Copy(s.FaultTexts, next.FaultTexts)
 	for _, r := range next.Runs {
 		r.Schedule = dir + "/" + r.Schedule
 		s.Runs = append(s.Runs, r)

@@ -28,17 +28,32 @@ func Target(s runner.Schedule) string {
 }
 
 // noteRun needs s.mu.
-func (s *Search) noteRun(folder string, schedule runner.Schedule, verdict verify.Verdict) {
+func (s *Search) noteRun(folder string, schedule runner.Schedule, result summary.Scenario) {
 	run := summary.SearchRun{
-		Schedule: folder, Target: Target(schedule), Variant: schedule.Variant, Verdict: verdict,
+		Schedule: folder, Target: Target(schedule), Variant: schedule.Variant, Verdict: result.Verdict,
 		LogReader: schedule.Reconcile == runner.ByPostfixLog,
+		Seconds:   result.Seconds, Outcomes: result.Outcomes.Plus(result.Marketing),
 	}
 	for _, f := range schedule.Faults {
-		if !slices.Contains(run.Faults, f.Name) {
-			run.Faults = append(run.Faults, f.Name)
+		run.Faults = append(run.Faults, f.Name)
+	}
+	for _, f := range result.Faults {
+		if f.Witness == "" {
+			run.NoEffect = append(run.NoEffect, f.Name)
 		}
 	}
 	s.runs = append(s.runs, run)
+}
+
+// faultTexts says what each fault of the runs does.
+func faultTexts(runs []summary.SearchRun) map[string]string {
+	texts := map[string]string{}
+	for _, run := range runs {
+		for _, name := range run.Faults {
+			texts[name] = kind(name).Text
+		}
+	}
+	return texts
 }
 
 // Report returns what the search has done so far.
@@ -49,7 +64,7 @@ func (s *Search) Report() summary.Search {
 	r := summary.Search{
 		Verdict: p.Verdict(), Schedules: p.Schedules, Idle: p.Idle, Undecided: p.Undecided, Emails: p.Emails, Faults: p.Faults,
 		Tried: []string{}, NotTried: []string{}, Coverage: s.Coverage.Table(s.Monolith), Repeated: s.repeated, Outcomes: p.Outcomes,
-		Runs: slices.Clone(s.runs),
+		Runs: slices.Clone(s.runs), FaultTexts: faultTexts(s.runs),
 	}
 	for _, name := range runner.ScheduledFaults(s.Monolith) {
 		if s.tried[name] {
