@@ -33,14 +33,14 @@ func TestReportsBeginWithTheAssertionsAndListTheSettings(t *testing.T) {
 	t.Parallel()
 	h := sample()
 	h.Final = &evidence.Final{Settings: []evidence.Setting{{Name: "NOTIFYD_MAX_ATTEMPTS", Value: "27", Default: "4"}}}
-	h.Ops = append(h.Ops, evidence.Op{Name: "campaign", Campaign: &evidence.Campaign{Keys: []string{"campaign:a", "campaign:b"}}})
+	h.Ops = append(h.Ops, evidence.Op{Name: "campaign", Campaign: &evidence.Campaign{Keys: []string{"campaign:a", "campaign:b"}, Recipients: []string{"a", "b"}}})
 	h.Attempts = append(h.Attempts, evidence.Attempt{Key: "campaign:a", Stored: true, DotAt: h.End})
 	s := summary.Run{Verdict: verify.Pass, Scenarios: []summary.Scenario{
 		{Name: "kills", Verdict: verify.Pass, Outcomes: verify.Outcomes{Confirmed: 300, Delivered: 300, Duplicates: 201}},
 		{Name: "whole", Verdict: verify.Pass, Marketing: verify.Outcomes{Confirmed: 58_536, Delivered: 2986, Cancelled: 55_550}, P95: &summary.TicketP95{Tickets: 4, P95: 700, Limit: 5000}},
 	}}
-	summary.FromHistory(sample(), &s.Scenarios[0])
-	summary.FromHistory(h, &s.Scenarios[1])
+	fromHistory(sample(), &s.Scenarios[0])
+	fromHistory(h, &s.Scenarios[1])
 	require.NotContains(t, strings.Join(Conclusion(s), " "), "58,536", "cancelled emails met no fault")
 
 	dir := write(t, s)

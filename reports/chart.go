@@ -26,7 +26,7 @@ const (
 	labelWidth = 52.0
 )
 
-// chart is the latency of every email over the time of its confirmation, drawn
+// chart is the latency of every message over the time at which it was due, drawn
 // as inline SVG by the page.
 type chart struct {
 	Drawn         bool // false where there is nothing to draw
@@ -86,6 +86,9 @@ func drawChart(line *summary.Timeline) chart {
 		return plotBottom - (plotBottom-plotTop)*min(1, share)
 	}
 	c := chart{Drawn: true, Axis: plotBottom, X: timeTicks(end-start, x, start), Y: latencyTicks(lo, hi, y)}
+	if slices.ContainsFunc(all, func(m summary.Mail) bool { return m.Latency() < lo }) { // a logarithmic axis has no place for them
+		c.Y[0].Label = "≤" + c.Y[0].Label
+	}
 	c.drawMails(all, x, y)
 	if limit > 0 {
 		c.Limit = &tick{milliseconds(limit), round1(y(limit))}
@@ -109,7 +112,7 @@ func drawChart(line *summary.Timeline) chart {
 		share := math.Log10(v/lo) / math.Log10(hi/lo)
 		c.HistX = append(c.HistX, tick{milliseconds(v), round1(plotLeft + (plotRight-plotLeft)*share)})
 	}
-	c.Alt = fmt.Sprintf("Latency of %d emails over the time of their confirmation, from %s to %s.", len(all), milliseconds(lo), milliseconds(hi))
+	c.Alt = fmt.Sprintf("Latency of %d messages over the time at which they were due, from %s to %s.", len(all), milliseconds(lo), milliseconds(hi))
 	return c
 }
 
@@ -223,7 +226,7 @@ func histogram(all []summary.Mail, lo, hi float64) []bar {
 		from := lo * math.Pow(10, float64(i)/perDecade)
 		bars = append(bars, bar{
 			X: round1(plotLeft + w*float64(i)), W: round1(w - 1.5), Y: round1(64 - height), H: round1(height),
-			Label: fmt.Sprintf("%d emails from %s", c, milliseconds(from)),
+			Label: quantity(c, "message", "messages") + " from " + milliseconds(from),
 		})
 	}
 	return bars

@@ -84,7 +84,7 @@ func TestEachLatencySaysWhetherProcessesWereKilled(t *testing.T) {
 			Outcomes: verify.Outcomes{Confirmed: 4, Delivered: 4, Latency: latency}, Flood: &summary.Flood{Tickets: latency},
 			Measured: []summary.Measurement{{Name: "p95", Value: 7, Unit: "ms"}},
 		}}}
-		summary.FromHistory(h, &s.Scenarios[0])
+		fromHistory(h, &s.Scenarios[0])
 		var table strings.Builder
 		Table(&table, s, false, 200)
 		dir := write(t, s)
@@ -122,7 +122,7 @@ func TestTicketsWithALimitHaveOneP95InEveryReport(t *testing.T) {
 func TestPageOpensWithItsConclusionAndAChart(t *testing.T) {
 	t.Parallel()
 	s := red()
-	summary.FromHistory(sample(), &s.Scenarios[1])
+	fromHistory(sample(), &s.Scenarios[1])
 	s.Scenarios[1].Kills = 9
 	header, rest, _ := strings.Cut(read(t, write(t, s), "index.html"), "</header>")
 	require.Regexp(t, `(?s)1 forbidden duplicate arrived.*<svg.*#kill-mid-send-at-most-once`, header, "the variant that failed")

@@ -2,6 +2,7 @@ package reports
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"fmt"
 	"html/template"
@@ -83,6 +84,9 @@ func definitions(s summary.Run) (all []definition) {
 	return all
 }
 
+// serversFolder of a run has the logs of Postgres, RabbitMQ and Kafka.
+const serversFolder = "nodes"
+
 // serviceLogs returns the paths of the logs in a folder of the run, from the run's folder.
 func serviceLogs(run, folder string) (logs []string) {
 	if folder == "" {
@@ -103,7 +107,7 @@ func htmlReport(dir string, s summary.Run) ([]byte, error) {
 		"witness":        witness,
 		"measured":       measured,
 		"ms":             func(v float64) string { return milliseconds(v) },
-		"secs":           func(v float64) string { return time.Duration(v * float64(time.Second)).Round(time.Second).String() },
+		"secs":           wholeSeconds,
 		"first":          firstFindings,
 		"more":           findingsNotShown,
 		"listed":         func() int { return verify.MaxFindings },
@@ -118,7 +122,10 @@ func htmlReport(dir string, s summary.Run) ([]byte, error) {
 		"figures":        func(sc summary.Scenario) []figureCell { return table.figureCells(rowOf(sc)) },
 		"marketing":      func(sc summary.Scenario) []figureCell { return table.figureCells(marketingRow(sc)) },
 		"span":           func() int { return len(table.headings(false)) + 3 }, // with the name, the verdict and the time
-		"folder":         func() string { return folderWord(dir) },
+		"checkCommand":   func() string { return checkCommand(dir, s) },
+		"serverLogs":     func() []string { return serviceLogs(dir, serversFolder) },
+		"machine":        machineSentence,
+		"lostReplies":    lostRepliesSentence,
 		"withKills":      withKills,
 		"flood":          floodSentence,
 		"allTimed":       summary.Scenario.LimitsAllTickets,
@@ -156,17 +163,12 @@ func htmlReport(dir string, s summary.Run) ([]byte, error) {
 	return []byte(visible.Text(b.String())), nil
 }
 
-// searchPage has the search's table of faults and states, which is too long for the report.
-func searchPage(s summary.Run) ([]byte, error) {
-	t, err := template.ParseFS(templates, "search.html.tmpl", "style.html.tmpl")
-	if err != nil {
-		return nil, err
-	}
-	var b bytes.Buffer
-	if err := t.Execute(&b, s); err != nil {
-		return nil, err
-	}
-	return []byte(visible.Text(b.String())), nil
+// firstWord matches the first word of a shell command, with its quotes.
+var firstWord = regexp.MustCompile(`^(?:'[^']*'|\\.|\S)+`)
+
+// checkCommand evaluates the run in dir again. It names the program as the run's own command does.
+func checkCommand(dir string, s summary.Run) string {
+	return cmp.Or(firstWord.FindString(s.Command), "mailproof") + " check " + folderWord(dir)
 }
 
 // folderWord names the run's own folder, because "latest" moves on.
@@ -178,6 +180,10 @@ func folderWord(dir string) string {
 		return dir
 	}
 	return "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+}
+
+func wholeSeconds(seconds float64) string {
+	return time.Duration(seconds * float64(time.Second)).Round(time.Second).String()
 }
 
 func evaluatedChecks(all []verify.Checked) string {

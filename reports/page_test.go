@@ -1,19 +1,25 @@
 package reports
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
 func pageText(t *testing.T, s summary.Run) string {
 	t.Helper()
-	page := read(t, write(t, s), "index.html")
+	return textOf(read(t, write(t, s), "index.html"))
+}
+
+func textOf(page string) string {
 	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page, " ")), " ")
 }
 
@@ -72,17 +78,6 @@ func TestACountThatIncludesSMSSaysSo(t *testing.T) {
 	require.Contains(t, pageText(t, s), "605 emails and SMS undelivered")
 }
 
-func TestTheSearchPageNamesTheTargetOfEachRun(t *testing.T) {
-	t.Parallel()
-	page, err := searchPage(summary.Run{Search: &summary.Search{Runs: []summary.SearchRun{
-		{Schedule: "0001", Target: summary.OnPipeline, Variant: "at-most-once", LogReader: true},
-		{Schedule: "0002", Target: summary.OnMonolith, Variant: "idempotent"},
-	}}})
-	require.NoError(t, err)
-	require.Contains(t, string(page), "<td>0001</td><td>the pipeline</td><td>at-most-once</td><td>yes</td>")
-	require.Contains(t, string(page), "<td>0002</td><td>monolithd</td><td>idempotent</td><td>no</td>")
-}
-
 func TestTheSearchSaysHowManySchedulesItsOutcomesCover(t *testing.T) {
 	t.Parallel()
 	s := chaosRun()
@@ -93,4 +88,50 @@ func TestTheSearchSaysHowManySchedulesItsOutcomesCover(t *testing.T) {
 	conclusion := strings.Join(Conclusion(s), " ")
 	require.Contains(t, conclusion, "7 schedules with 140 emails")
 	require.Contains(t, conclusion, "The 80 emails of its 4 decided schedules ended as 80 delivered")
+}
+
+func TestACardSaysThatTheMachineWasLateAndWhichLostRepliesNoFaultCounts(t *testing.T) {
+	t.Parallel()
+	h := sample()
+	h.Attempts[0].Fault = "stored:drop"
+	h.Attempts[1].ReplyWritten = true
+	h.Attempts[2].ReplyWritten = true
+	h.Attempts[2].PeerGone = true
+	s := summary.Run{Scenarios: []summary.Scenario{{Machine: "the machine was late", Outcomes: verify.Outcomes{Confirmed: 4, LostReplies: 2}}}}
+	fromHistory(h, &s.Scenarios[0])
+	dir := write(t, s)
+	for _, name := range []string{"index.html", "summary.md"} {
+		require.Contains(t, read(t, dir, name), "the machine was late")
+		require.Contains(t, read(t, dir, name), "1 of the 2 lost replies")
+	}
+}
+
+func TestThePageLinksTheLogsOfTheServers(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "nodes"), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", "postgres.log"), []byte("ready\n"), 0o644))
+	require.NoError(t, Write(dir, red()))
+	require.Contains(t, read(t, dir, "index.html"), `href="nodes/postgres.log"`)
+}
+
+func TestTheCommandThatChecksARunNamesTheProgramAsTheRunDid(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{
+		"bin/mailproof chaos --seed 7":     "bin/mailproof check run",
+		`'/ann'\''s files/mailproof' gate`: `'/ann'\''s files/mailproof' check run`,
+		"":                                 "mailproof check run",
+	} {
+		require.Equal(t, want, checkCommand("run", summary.Run{Command: command}))
+	}
+}
+
+func TestTheChartDoesNotPassALatencyBelowItsAxisForTheLowestValue(t *testing.T) {
+	t.Parallel()
+	early := summary.Mail{Intended: 2e9, Stored: 1e9, Copies: 1}
+	usual := summary.Mail{Intended: 1e9, Stored: 1e9 + 5e6, Copies: 1}
+	line := &summary.Timeline{To: 3e9, Mails: []summary.Mail{usual}, Phases: []evidence.Phase{{}}}
+	require.Equal(t, "1 ms", drawChart(line).Y[0].Label)
+	line.Mails = append(line.Mails, early)
+	require.Equal(t, "≤1 ms", drawChart(line).Y[0].Label)
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -48,6 +49,12 @@ var (
 	countOfRule  = regexp.MustCompile(`[\w+-]+ (\d+) \(` + action + `\)`)
 	countOfKind  = regexp.MustCompile(action + ` (\d+)\b`)
 	isStatusCode = regexp.MustCompile(`^\d+$`).MatchString
+
+	countedAction  = regexp.MustCompile(`(\d+) × ` + action)
+	countedActions = regexp.MustCompile(countedAction.String() + `(?:, ` + countedAction.String() + `)*`)
+	// pluralOfOne matches the nouns that faults count, after a 1 that is no part of another word or number.
+	pluralOfOne = regexp.MustCompile(`(^|[ (])1 ((?:dead |marketing )?email|attempt|cancellation|channel|connection|customer|input|line|` +
+		`message|partition|process id|recipient|record|round|session|time|webhook)s\b( were\b)?`)
 )
 
 // plainEffect rewrites the evidence that a fault took effect. For example, "closes-after-250 30 (replied:drop)"
@@ -55,13 +62,41 @@ var (
 func plainEffect(text string) string {
 	text = countOfRule.ReplaceAllString(text, "$1 × $2")
 	text = countOfKind.ReplaceAllString(text, "$2 × $1")
-	return actionAlone.ReplaceAllStringFunc(text, func(id string) string {
-		stage, kind, _ := strings.Cut(id, ":")
-		if isStatusCode(kind) {
-			kind = "error " + kind
+	text = countedActions.ReplaceAllStringFunc(text, addUpActions)
+	text = pluralOfOne.ReplaceAllStringFunc(text, inSingular)
+	return actionAlone.ReplaceAllStringFunc(text, plainAction)
+}
+
+func plainAction(id string) string {
+	stage, kind, _ := strings.Cut(id, ":")
+	if isStatusCode(kind) {
+		kind = "error " + kind
+	}
+	return cmp.Or(kinds[kind], kind) + " " + stages[stage]
+}
+
+// addUpActions joins the counts of rules that have the same words: "42 × rcpt:550, 35 × rcpt:550" becomes
+// "77 × error 550 at RCPT".
+func addUpActions(list string) string {
+	var order []string
+	counts := map[string]int{}
+	for _, match := range countedAction.FindAllStringSubmatch(list, -1) {
+		words := plainAction(match[2])
+		if !slices.Contains(order, words) {
+			order = append(order, words)
 		}
-		return cmp.Or(kinds[kind], kind) + " " + stages[stage]
-	})
+		n, _ := strconv.Atoi(match[1]) // it has only digits
+		counts[words] += n
+	}
+	return strings.Join(mapped(order, func(words string) string { return strconv.Itoa(counts[words]) + " × " + words }), ", ")
+}
+
+// inSingular corrects a match of pluralOfOne.
+func inSingular(match string) string {
+	if noun, hasVerb := strings.CutSuffix(match, "s were"); hasVerb {
+		return noun + " was"
+	}
+	return strings.TrimSuffix(match, "s")
 }
 
 // plainEvent rewrites the fault in a line of an email's timeline. The text before it may quote an application's key.

@@ -23,3 +23,16 @@ func TestEventKeepsAKeyThatLooksLikeAnID(t *testing.T) {
 	require.Equal(t, "read request:7, fault error 451 at RCPT", plainEvent("read request:7, fault rcpt:451"))
 	require.Equal(t, "read request:7", plainEvent("read request:7"))
 }
+
+func TestEffectCountsEachKindOnceAndInItsNumber(t *testing.T) {
+	t.Parallel()
+	for saved, shown := range map[string]string{
+		"unknown 42 (rcpt:550), large 32 (dot:552), bad 35 (rcpt:550)": "77 × error 550 at RCPT, 32 × error 552 at the final dot",
+		"(stored:hang 2, stored:swallow 3)":                            "(5 × no reply after the message was stored)",
+		"notifyd-1 got SIGKILL 1 times":                                "notifyd-1 got SIGKILL 1 time",
+		"1 connections were cut in 1 rounds":                           "1 connection was cut in 1 round",
+		"21 connections were cut 0.1 times":                            "21 connections were cut 0.1 times",
+	} {
+		require.Equal(t, shown, plainEffect(saved))
+	}
+}

@@ -64,7 +64,7 @@ func TestOnlyTheJSONKeepsTheIDsOfPhasesChecksAndRules(t *testing.T) {
 	s, h := red(), sample()
 	h.Phases[1] = evidence.Phase{Name: "quiesce", At: h.Phases[1].At}
 	sc := &s.Scenarios[0]
-	summary.FromHistory(h, sc)
+	fromHistory(h, sc)
 	sc.Faults = []summary.FaultResult{{Name: "lose-250", Witness: "loses-first-250 30 (stored:drop)"}, {Name: "idle"}}
 	sc.Invariants = []verify.Checked{{Name: "quiesced"}}
 	sc.Findings = []verify.Finding{{Verdict: verify.Fail, Invariant: "quiesced", Timeline: []string{"attempt 1, fault stored:drop"}}}

@@ -42,7 +42,7 @@ func red() summary.Run {
 		Dir:        "kill-mid-send-at-most-once",
 	}
 	shown := broken.Faults
-	summary.FromHistory(sample(), &broken)
+	fromHistory(sample(), &broken)
 	broken.Faults = shown
 	green := summary.Scenario{Name: "duplicate-events", Title: "duplicates", Policy: "at-least-once", Verdict: verify.Pass, Seconds: 20, Seed: 7, Counts: verify.Counts{Confirmed: 520, Delivered: 520}, Latency: verify.Latency{N: 520, P50: 20, P95: 44.4, P99: 80, Max: 1234}}
 	vague := summary.Scenario{Name: "kill-mid-send", Title: "killed", Policy: "at-least-once", Verdict: verify.Invalid, Seconds: 1, Seed: 7, Command: "again"}
@@ -79,6 +79,10 @@ func sample() *evidence.History {
 		}
 	}
 	return evidence.FromRecords(records)
+}
+
+func fromHistory(h *evidence.History, sc *summary.Scenario) {
+	summary.FromHistory(verify.NewEvidence(h, verify.ColumnsOf(h)), sc)
 }
 
 func write(t *testing.T, s summary.Run) string {
@@ -218,7 +222,7 @@ func TestTableFits(t *testing.T) {
 
 func TestChartDrawsEachMailOnce(t *testing.T) {
 	var sc summary.Scenario
-	summary.FromHistory(sample(), &sc)
+	fromHistory(sample(), &sc)
 	c := drawChart(sc.Timeline)
 	require.Equal(t, 1, strings.Count(c.Delivered, "M"))
 	require.Equal(t, 1, strings.Count(c.Duplicated, "M"))

@@ -149,8 +149,14 @@ func markdownScenario(b *strings.Builder, sc summary.Scenario) {
 	if sc.PostfixLog != nil {
 		fmt.Fprintf(b, "- %s\n", logReaderSentence(*sc.PostfixLog))
 	}
+	if note := machineSentence(sc); note != "" {
+		fmt.Fprintf(b, "- %s\n", Markdown(note))
+	}
 	for _, f := range sc.Faults {
 		fmt.Fprintf(b, "- fault %s ×%d, %s: %s\n", f.Name, f.Count, faultOutcome(f), Markdown(witness(f)))
+	}
+	if note := lostRepliesSentence(sc); note != "" {
+		fmt.Fprintf(b, "- %s\n", note)
 	}
 	for _, setting := range sc.Settings {
 		fmt.Fprintf(b, "- setting %s (default: %s)\n", Markdown(setting.Name+"="+setting.Value), Markdown(cmp.Or(setting.Default, "not set")))

@@ -82,7 +82,7 @@ func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 	if v, why := verify.MissedLimit(h, h.Start, h.End); v != verify.Fail {
 		tooSlow(&result, why)
 	}
-	summary.FromHistory(h, &result)
+	summary.FromHistory(e, &result)
 	result.Seconds = Seconds(h.End - h.Start)
 	if exists(filepath.Join(dir, ScheduleFile)) {
 		result.Schedule = ScheduleFile

@@ -1,10 +1,11 @@
 package summary
 
-import "mailproof/harness/evidence"
+import "mailproof/harness/verify"
 
 // FromHistory fills in what the evidence of a scenario says about its faults and
 // queues, and its timeline. Verdict, counts and latency are the checks'.
-func FromHistory(h *evidence.History, s *Scenario) {
+func FromHistory(e *verify.Evidence, s *Scenario) {
+	h := e.History
 	if h.Final != nil {
 		s.Queues = h.Final.Queues
 		s.Settings = h.Final.Settings
@@ -14,10 +15,11 @@ func FromHistory(h *evidence.History, s *Scenario) {
 		s.Faults = append(s.Faults, FaultResult{Name: f.Name, Outcome: f.Outcome, Witness: f.Witness, Count: f.Count, Reason: f.Reason})
 	}
 	s.Kills = countKills(h)
+	s.UnforcedLostReplies = e.UnforcedLostReplies()
 	s.anyKill = AnyKill(h)
 	if s.LimitsAllTickets() {
-		s.Timeline = timelineOf(h, withoutCancelled(h, mails(h)), s.P95.Limit)
+		s.Timeline = timelineOf(h, timedTickets(h, mails(e)), s.P95.Limit)
 	} else {
-		s.Timeline = timelineOf(h, mails(h), 0)
+		s.Timeline = timelineOf(h, mails(e), 0)
 	}
 }

@@ -1,11 +1,13 @@
 package summary
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
 )
 
 // Timeline is what happened when in a variant. Its times are those of the history.
@@ -74,10 +76,10 @@ func campaignProgress(h *evidence.History) CampaignProgress {
 	return progress
 }
 
-// Mail is what the evidence says about one confirmed email.
+// Mail is what the evidence says about one confirmed message.
 type Mail struct {
 	Key      string
-	Intended int64 // when the client should have confirmed it
+	Intended int64 // when it was due: see [verify.Evidence.Due]
 	Stored   int64 // when the first copy was kept, 0 if none was
 	Copies   int
 }
@@ -90,53 +92,39 @@ func (m Mail) Latency() float64 {
 	return float64(m.Stored-m.Intended) / float64(time.Millisecond)
 }
 
-// mails folds a history into one life per confirmed email, in order of intended
-// time.
-func mails(h *evidence.History) []Mail {
-	byKey := map[string]*Mail{}
-	for _, op := range h.Ops {
-		if op.Name != "confirm" || op.Outcome != evidence.OpOK {
+// mails returns the confirmed messages apart from marketing, in the order in which they were due.
+func mails(e *verify.Evidence) (all []Mail) {
+	for _, key := range e.Keys {
+		confirmed := e.Mails[key]
+		if confirmed.Campaign != "" || !confirmed.Confirmed() {
 			continue
 		}
-		if m, seen := byKey[op.Key]; seen {
-			m.Intended = min(m.Intended, op.Intended)
-			continue
+		m := Mail{Key: key, Intended: e.Due(confirmed)}
+		for _, a := range confirmed.Attempts {
+			if !a.Stored {
+				continue
+			}
+			m.Copies++
+			if m.Stored == 0 || a.DotAt < m.Stored {
+				m.Stored = a.DotAt
+			}
 		}
-		byKey[op.Key] = &Mail{Key: op.Key, Intended: op.Intended}
+		all = append(all, m)
 	}
-	for _, a := range h.Attempts {
-		m, ok := byKey[a.Key]
-		if !ok || !a.Stored {
-			continue
-		}
-		m.Copies++
-		if m.Stored == 0 || a.DotAt < m.Stored {
-			m.Stored = a.DotAt
-		}
-	}
-	all := make([]Mail, 0, len(byKey))
-	for _, m := range byKey {
-		all = append(all, *m)
-	}
-	slices.SortFunc(all, func(a, b Mail) int {
-		if a.Intended != b.Intended {
-			return int(a.Intended - b.Intended)
-		}
-		if a.Key < b.Key {
-			return -1
-		}
-		return 1
-	})
+	slices.SortStableFunc(all, func(a, b Mail) int { return cmp.Compare(a.Intended, b.Intended) })
 	return all
 }
 
-// withoutCancelled leaves the tickets that count for a limit on the p95 of all tickets.
-func withoutCancelled(h *evidence.History, all []Mail) []Mail {
-	cancelled := map[string]bool{}
+// timedTickets leaves the tickets that count for a limit on the p95 of all tickets.
+func timedTickets(h *evidence.History, all []Mail) []Mail {
+	booked, cancelled := map[string]bool{}, map[string]bool{}
 	for _, op := range h.Ops {
-		if op.Name == "cancel" && op.Outcome != evidence.OpFail {
+		switch {
+		case op.Name == "confirm":
+			booked[op.Key] = true
+		case op.Name == "cancel" && op.Outcome != evidence.OpFail:
 			cancelled[op.Key] = true
 		}
 	}
-	return slices.DeleteFunc(all, func(m Mail) bool { return cancelled[m.Key] })
+	return slices.DeleteFunc(all, func(m Mail) bool { return !booked[m.Key] || cancelled[m.Key] })
 }

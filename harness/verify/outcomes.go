@@ -64,13 +64,25 @@ func (e *Evidence) Outcomes(chosen func(*Mail) bool) Outcomes {
 			o.SMS++
 		}
 		if m.Delivered() {
-			due := evidence.Op{Intended: e.dueFrom(m, m.request().Intended)}
+			due := evidence.Op{Intended: e.Due(m)}
 			delays = append(delays, math.Max(0, delay(m, &due)))
 		}
 	})
 	slices.Sort(delays)
 	o.Latency = percentiles(delays)
 	return o
+}
+
+// Due is when a confirmed message could first have been sent: the intended time of the first request that may have
+// been stored, or the time for which it was scheduled.
+func (e *Evidence) Due(m *Mail) int64 {
+	first := m.request().Intended
+	for _, o := range m.Ops {
+		if asks(o) && o.Outcome != evidence.OpFail {
+			first = min(first, o.Intended)
+		}
+	}
+	return e.dueFrom(m, first)
 }
 
 // columnOf returns the count that the message belongs to, nil if it was not confirmed.
@@ -96,13 +108,28 @@ func (o *Outcomes) columnOf(e *Evidence, m *Mail) *int {
 	}
 }
 
+// lacksReply reports an attempt that the provider read whole, and whose sender got no reply.
+func lacksReply(a *evidence.Attempt) bool { return a.DotAt != 0 && !answered(a) }
+
+// UnforcedLostReplies counts those of [Outcomes.LostReplies] that no rule of the provider has caused.
+func (e *Evidence) UnforcedLostReplies() (n int) {
+	e.mails(func(m *Mail) {
+		for _, a := range m.Attempts {
+			if lacksReply(a) && a.Fault == "" {
+				n++
+			}
+		}
+	})
+	return n
+}
+
 func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 	stored := 0
 	for _, a := range m.Attempts {
 		if a.Stored {
 			stored++
 		}
-		if a.DotAt != 0 && !answered(a) {
+		if lacksReply(a) {
 			o.LostReplies++
 		}
 	}
