@@ -90,13 +90,14 @@ func TestTheSearchSaysHowManySchedulesItsOutcomesCover(t *testing.T) {
 	require.Contains(t, conclusion, "The 80 emails of its 4 decided schedules ended as 80 delivered")
 }
 
-func TestACardSaysThatTheMachineWasLateAndWhichLostRepliesNoFaultCounts(t *testing.T) {
+func TestACardSaysThatTheMachineWasLateAndWhichRepliesAKillHasLost(t *testing.T) {
 	t.Parallel()
 	h := sample()
 	h.Attempts[0].Fault = "stored:drop"
 	h.Attempts[1].ReplyWritten = true
 	h.Attempts[2].ReplyWritten = true
 	h.Attempts[2].PeerGone = true
+	h.Attempts[2].Fault = "stored:hold"
 	s := summary.Run{Scenarios: []summary.Scenario{{Machine: "the machine was late", Outcomes: verify.Outcomes{Confirmed: 4, LostReplies: 2}}}}
 	fromHistory(h, &s.Scenarios[0])
 	dir := write(t, s)

@@ -14,12 +14,11 @@ func machineSentence(sc summary.Scenario) string {
 	return "For at least a part of this variant, a missed time limit counts as INVALID and not as FAIL, because " + sc.Machine + "."
 }
 
-// lostRepliesSentence accounts for the lost replies that the counts of the faults leave out; "" if there are none.
+// lostRepliesSentence accounts for the replies that were lost although the provider did not drop them; "" if none was.
 func lostRepliesSentence(sc summary.Scenario) string {
-	if sc.UnforcedLostReplies == 0 {
+	if sc.RepliesToNobody == 0 {
 		return ""
 	}
 	all := quantity(sc.Outcomes.LostReplies+sc.Marketing.LostReplies, "lost reply", "lost replies")
-	return fmt.Sprintf("The faults' counts leave out %s of the %s: the sender was killed or hung up while the provider worked as usual.",
-		number(sc.UnforcedLostReplies), all)
+	return fmt.Sprintf("For %s of the %s, the sender had gone first: it was killed, or gave up waiting.", number(sc.RepliesToNobody), all)
 }

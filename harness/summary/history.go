@@ -15,7 +15,7 @@ func FromHistory(e *verify.Evidence, s *Scenario) {
 		s.Faults = append(s.Faults, FaultResult{Name: f.Name, Outcome: f.Outcome, Witness: f.Witness, Count: f.Count, Reason: f.Reason})
 	}
 	s.Kills = countKills(h)
-	s.UnforcedLostReplies = e.UnforcedLostReplies()
+	s.RepliesToNobody = e.RepliesToNobody()
 	s.anyKill = AnyKill(h)
 	if s.LimitsAllTickets() {
 		s.Timeline = timelineOf(h, timedTickets(h, mails(e)), s.P95.Limit)

@@ -65,8 +65,8 @@ type Scenario struct {
 	Hits verify.Hits `json:"hits,omitzero"`
 	// Kills is how often a process of the system was killed.
 	Kills int `json:"kills,omitempty"`
-	// UnforcedLostReplies is how many of the lost replies, marketing included, no rule of the provider has caused.
-	UnforcedLostReplies int `json:"unforced_lost_replies,omitempty"`
+	// RepliesToNobody is how many of the lost replies, marketing included, were lost because their sender had gone.
+	RepliesToNobody int `json:"replies_to_nobody,omitempty"`
 	// Overtaken is how many cancellations reached the mail service before their confirmation, if a check has counted them.
 	Overtaken int `json:"overtaken,omitempty"`
 	// Flood is nil unless tickets were delivered behind a full flood.

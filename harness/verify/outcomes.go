@@ -111,11 +111,11 @@ func (o *Outcomes) columnOf(e *Evidence, m *Mail) *int {
 // lacksReply reports an attempt that the provider read whole, and whose sender got no reply.
 func lacksReply(a *evidence.Attempt) bool { return a.DotAt != 0 && !answered(a) }
 
-// UnforcedLostReplies counts those of [Outcomes.LostReplies] that no rule of the provider has caused.
-func (e *Evidence) UnforcedLostReplies() (n int) {
+// RepliesToNobody counts those of [Outcomes.LostReplies] whose sender had gone before the reply.
+func (e *Evidence) RepliesToNobody() (n int) {
 	e.mails(func(m *Mail) {
 		for _, a := range m.Attempts {
-			if lacksReply(a) && a.Fault == "" {
+			if lacksReply(a) && a.PeerGone {
 				n++
 			}
 		}
