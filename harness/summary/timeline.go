@@ -117,7 +117,8 @@ func mails(e *verify.Evidence) (all []Mail) {
 
 // timedTickets leaves the tickets that count for a limit on the p95 of all tickets.
 func timedTickets(h *evidence.History, all []Mail) []Mail {
-	booked, cancelled := map[string]bool{}, map[string]bool{}
+	booked := map[string]bool{}
+	cancelled := map[string]bool{}
 	for _, op := range h.Ops {
 		switch {
 		case op.Name == "confirm":
