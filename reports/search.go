@@ -24,6 +24,20 @@ func searchTargets(s *summary.Search) []string {
 	return []string{fmt.Sprintf("%d ran on the pipeline and %d on monolithd", runs[summary.OnPipeline], runs[summary.OnMonolith])}
 }
 
+// lightServers says how many runs had less durability and fewer replicas than the scenarios, if any had.
+func lightServers(s *summary.Search) []string {
+	n := 0
+	for _, r := range s.Runs {
+		if r.LightServers {
+			n++
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%d had light servers: one RabbitMQ node, and Postgres without fsync", n)}
+}
+
 // SearchLine says what the search did, without its verdict.
 func SearchLine(s *summary.Search) string {
 	if s.Schedules == 0 {
@@ -34,6 +48,7 @@ func SearchLine(s *summary.Search) string {
 		fmt.Sprintf("%d of %d kinds of fault were tried", len(s.Tried), len(s.Tried)+len(s.NotTried)),
 	}
 	words = append(words, searchTargets(s)...)
+	words = append(words, lightServers(s)...)
 	if n := len(s.Repeated); n > 0 {
 		words = append(words, fmt.Sprintf("%d ran again alone", n))
 	}

@@ -74,6 +74,8 @@ type SearchRun struct {
 	NoEffect []string `json:"no_effect,omitempty"`
 	// Seconds is the time from the start of its services to its verdict.
 	Seconds float64 `json:"seconds,omitempty"`
+	// LightServers says that it had one RabbitMQ node, and a Postgres without fsync.
+	LightServers bool `json:"light_servers,omitempty"`
 	// Outcomes include marketing.
 	Outcomes verify.Outcomes `json:"outcomes,omitzero"`
 }

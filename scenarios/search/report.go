@@ -31,7 +31,7 @@ func Target(s runner.Schedule) string {
 func (s *Search) noteRun(folder string, schedule runner.Schedule, result summary.Scenario) {
 	run := summary.SearchRun{
 		Schedule: folder, Target: Target(schedule), Variant: schedule.Variant, Verdict: result.Verdict,
-		LogReader: schedule.Reconcile == runner.ByPostfixLog,
+		LogReader: schedule.Reconcile == runner.ByPostfixLog, LightServers: s.runsOnLightServers(schedule),
 		Seconds:   result.Seconds, Outcomes: result.Outcomes.Plus(result.Marketing),
 	}
 	for _, f := range schedule.Faults {

@@ -8,6 +8,7 @@ import (
 	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
+	"mailproof/reports"
 )
 
 func TestTheReportHasTheOutcomesTheDurationAndEveryFaultOfEachSchedule(t *testing.T) {
@@ -27,4 +28,13 @@ func TestTheReportHasTheOutcomesTheDurationAndEveryFaultOfEachSchedule(t *testin
 		Outcomes: verify.Outcomes{Confirmed: 5, Delivered: 2, Cancelled: 2, Alerted: 1},
 	}}, r.Runs)
 	require.NotEmpty(t, r.FaultTexts["reply-lost"])
+}
+
+func TestTheResultSaysHowManySchedulesHadTheLightServers(t *testing.T) {
+	t.Parallel()
+	s := Search{Coverage: Coverage{}, hasLightServers: true, progress: Progress{Schedules: 2}}
+	for _, fault := range []string{"reply-lost", "kafka-killed"} {
+		s.noteRun(fault, runner.Schedule{Faults: []runner.Scheduled{{Name: fault}}}, summary.Scenario{Verdict: verify.Pass})
+	}
+	require.Contains(t, reports.SearchLine(new(s.Report())), "1 had light servers")
 }
