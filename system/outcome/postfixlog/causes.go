@@ -82,6 +82,9 @@ func (w *window) withQueueID(id string) []*transaction {
 
 // doubtWithin says why the email may have arrived within a span, although the span has no Message-ID of the email.
 func (w *window) doubtWithin(within span, e email) string {
+	if within.from < w.forgottenUntil {
+		return "the part of the log that the reader still holds lacks a transaction whose Message-ID was logged at that time"
+	}
 	for _, i := range w.interruptions {
 		isWithin := i.position > within.from && i.position <= within.to
 		wasOver := !i.overAt.IsZero() && i.overAt.Before(e.clock.earliest(e.firstClaimed))

@@ -22,7 +22,8 @@
 //     the email's own Message-ID was aborted or rejected, wherever it is. An open transaction is a doubt however old it is,
 //     because its worker may be paused between its last check and its dot.
 //  3. Nothing shows that lines may be missing there: the log has every email that became SENT meanwhile, no session
-//     counts more emails than the log shows, Postfix was not restarted, and no rotation has left a gap.
+//     counts more emails than the log shows, Postfix was not restarted, and no rotation has left a gap. The window
+//     still holds each transaction whose Message-ID was logged there.
 //
 // Everything else is a doubt, and changes nothing. No reader can detect a gap that joins two sessions with the same
 // process id, client and counts, or two transactions with the same queue id. Postfix's smtpd_client_port_logging and

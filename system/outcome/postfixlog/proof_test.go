@@ -346,3 +346,21 @@ func TestTheWindowStaysBounded(t *testing.T) {
 	}
 	require.LessOrEqual(t, max(len(w.transactions), len(w.byName), len(w.byMessageID), len(w.sessions), len(w.disconnects), len(w.gaps), len(w.interruptions)), capacity)
 }
+
+func TestAForgottenMessageIDIsNoAbsence(t *testing.T) {
+	ourID := []string{messageID("A1", ours.reference)}
+	otherClient := []string{"smtpd[7]: A1: client=other[10.0.0.2]"}
+	for name, lines := range map[string][]string{
+		"the lines are repeated":        slices.Concat(earlier, ourID, earlier, ourID),
+		"its queue id is used again":    slices.Concat(acceptedSession("B1", "other"), otherClient, earlier, ourID),
+		"the first copy begins with it": slices.Concat(ourID, acceptedSession("B1", "other"), earlier, ourID),
+	} {
+		w := windowOf(usualPrefix, lines, later)
+		for w.end() < 12 {
+			w.with(usualPrefix, acceptedSession(fmt.Sprint("G", w.end()), "other"))
+		}
+		w.slide()
+		require.Empty(t, w.transactionsOf(ours), name)
+		require.Contains(t, verdict(t, &prover{window: w, sent: neighbours}, ours), "still holds lacks a transaction", name)
+	}
+}

@@ -23,6 +23,8 @@ type transaction struct {
 	session   *session // nil if the log lacks its "client=" line
 	facts     fact
 	messageID digest
+	// namedAt is the position that the next transaction had at its last Message-ID line.
+	namedAt int
 	// These three times belong to its first line.
 	readAt, appendedAfter time.Time
 	date                  date

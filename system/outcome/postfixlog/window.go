@@ -37,6 +37,9 @@ type window struct {
 	interruptions []interruption // in the log's order
 	// lastOrphan is the position of the last transaction that should have had an earlier line.
 	lastOrphan int
+	// forgottenUntil is the latest namedAt of the transactions that have left the window. A repeated line, or a queue id
+	// whose "client=" line is missing, adds a Message-ID to a transaction that began long before.
+	forgottenUntil int
 	// recognized counts the lines of Postfix.
 	recognized int
 
@@ -90,6 +93,7 @@ func (w *window) isFull() bool { return len(w.transactions) >= w.capacity }
 func (w *window) slide() {
 	n := len(w.transactions) / 6
 	for _, t := range w.transactions[:n] {
+		w.forgottenUntil = max(w.forgottenUntil, t.namedAt)
 		if w.byName[t.name] == t {
 			delete(w.byName, t.name)
 		}
@@ -313,6 +317,7 @@ func (w *window) addMessageID(l line) {
 	id := digestOf(local)
 	t := w.named(l)
 	if t != nil && t.messageID == id {
+		t.namedAt = w.end()
 		return
 	}
 	if t == nil || t.has(hasMessageID|queued) {
@@ -322,6 +327,7 @@ func (w *window) addMessageID(l line) {
 			w.lastOrphan = t.position
 		}
 	}
+	t.namedAt = w.end()
 	if !isWhole {
 		return
 	}
