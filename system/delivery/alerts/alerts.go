@@ -5,7 +5,7 @@
 // raising the same one again, after a crash or by the sweeper, changes nothing:
 // the row is the record of it, and only the call that makes the row logs it.
 // [Raiser.Raise] returns nil only when the row is committed. The row also says
-// whether the webhook has got it: one process posts it, and tries until it succeeds. There are two exceptions. While [MailUnknown]
+// whether the webhook has got it: one process at a time tries to post it, until one succeeds. There are two exceptions. While [MailUnknown]
 // waits for the reader of Postfix's log, the email's own row is its record. [NotReady] is
 // posted without a row while Postgres cannot store one.
 //
@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"time"
 
 	"mailproof/system/delivery"
 	"mailproof/system/platform/logging"
@@ -213,11 +214,11 @@ func (r *Raiser) announce(a Alert) {
 
 // PostUnstored logs and posts an alert that the table could not store. If that succeeds, raise it later with Quiet, for
 // the record.
-func (r *Raiser) PostUnstored(ctx context.Context, a Alert) error {
+func (r *Raiser) PostUnstored(ctx context.Context, a Alert, raisedAt time.Time) error {
 	a = a.storable()
 	r.log.Error("alert not stored", "kind", string(a.Kind), a.Kind.subject(), a.Subject, "detail", a.Detail)
 	if r.hook == nil {
 		return nil
 	}
-	return r.hook.post(ctx, a)
+	return r.hook.post(ctx, a, raisedAt)
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -105,7 +106,7 @@ func TestAlertsOfATransactionAreRaisedInOrderAndOnce(t *testing.T) {
 
 func TestErrorOfTheWebhookHidesItsURL(t *testing.T) {
 	for _, url := range []string{"http://127.0.0.1:1/hooks/hunter2", "http://[/hooks/hunter2"} {
-		err := New(&table{}, slog.New(slog.DiscardHandler), counts{}, url).hook.post(t.Context(), dead)
+		err := New(&table{}, slog.New(slog.DiscardHandler), counts{}, url).hook.post(t.Context(), dead, time.Now())
 		require.Error(t, err)
 		require.NotContains(t, err.Error(), "hunter2")
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/assert"
@@ -40,7 +41,9 @@ type shop struct {
 
 	mu     sync.Mutex
 	isDown bool
-	posts  []map[string]any
+	// rejects may be nil.
+	rejects func(post map[string]any) bool
+	posts   []map[string]any
 }
 
 func newShop(t *testing.T) *shop {
@@ -60,6 +63,9 @@ func (s *shop) RoundTrip(req *http.Request) (*http.Response, error) {
 	assert.True(s.t, req.Close, "the server may close a kept connection just before the next alert")
 	var body map[string]any
 	err := json.NewDecoder(req.Body).Decode(&body)
+	if s.rejects != nil && s.rejects(body) {
+		return &http.Response{StatusCode: http.StatusTooManyRequests, Body: http.NoBody}, err
+	}
 	s.posts = append(s.posts, body)
 	return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody}, err
 }
@@ -69,6 +75,8 @@ func (s *shop) process() *Raiser {
 	r.hook.client.Transport = s
 	return r
 }
+
+func (s *shop) poster() *poster { return s.process().newPoster(s.db) }
 
 func (s *shop) exec(sql string) {
 	_, err := s.db.Exec(s.t.Context(), sql)
@@ -83,7 +91,7 @@ func (s *shop) count(where string) (n int) {
 // postAll lets a new process post, as if every wait were over.
 func (s *shop) postAll() {
 	s.exec(`UPDATE alerts SET post_after = post_after - interval '1 day'`)
-	require.NoError(s.t, s.process().postDue(s.t.Context(), s.db))
+	require.NoError(s.t, s.poster().postDue(s.t.Context()))
 }
 
 func (s *shop) subjects() (all []string) {
@@ -97,6 +105,7 @@ func TestAnotherProcessPostsAStoredAlertWholeAndMasked(t *testing.T) {
 	s := newShop(t)
 	_, err := s.process().RaiseIn(t.Context(), delivery.New(s.db, delivery.Config{}), dead) // its commit gets no answer
 	require.NoError(t, err)
+	s.exec(`UPDATE alerts SET created_at = '2026-11-30 18:42:46.5+01'`)
 
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -110,7 +119,8 @@ func TestAnotherProcessPostsAStoredAlertWholeAndMasked(t *testing.T) {
 	require.Contains(t, s.posts[0]["detail"], "550")
 	require.NotContains(t, s.posts[0]["detail"], "anna@")
 	delete(s.posts[0], "detail")
-	require.Equal(t, map[string]any{"kind": "mail-dead", "subject": "ticket:b1", "event_id": "e1", "attempts": 4.0}, s.posts[0])
+	want := map[string]any{"kind": "mail-dead", "subject": "ticket:b1", "event_id": "e1", "attempts": 4.0, "raised_at": "2026-11-30T17:42:46Z"}
+	require.Equal(t, want, s.posts[0])
 }
 
 func TestOnlyAlertsThatWereStoredForPostingArePosted(t *testing.T) {
@@ -135,7 +145,7 @@ func TestOneOfSeveralProcessesPostsEachAlertOfAFlood(t *testing.T) {
 	require.NoError(t, s.process().Raise(t.Context(), flood...))
 	var posting sync.WaitGroup
 	for range 3 {
-		posting.Go(func() { assert.NoError(t, s.process().postDue(t.Context(), s.db)) })
+		posting.Go(func() { assert.NoError(t, s.poster().postDue(t.Context())) })
 	}
 	posting.Wait()
 	require.ElementsMatch(t, want, s.subjects())
@@ -143,35 +153,100 @@ func TestOneOfSeveralProcessesPostsEachAlertOfAFlood(t *testing.T) {
 
 func TestAFailedPostHoldsUpNoOtherAndIsRepeated(t *testing.T) {
 	s := newShop(t)
-	r := s.process()
+	r, p := s.process(), s.poster()
 	require.NoError(t, r.Raise(t.Context(), dead))
 	s.exec(`UPDATE alerts SET failed_posts = 100`)
 	s.isDown = true
-	require.ErrorContains(t, r.postDue(t.Context(), s.db), "connection refused")
-	require.Error(t, r.PostUnstored(t.Context(), dead))
-	require.Equal(t, 1, s.count(`posted_at IS NULL AND failed_posts = 101 AND post_after >= created_at + interval '5 min'`))
+	began := time.Now()
+	require.ErrorContains(t, p.postDue(t.Context()), "connection refused")
+	require.Error(t, r.PostUnstored(t.Context(), dead, began))
+	require.Equal(t, 1, s.count(`posted_at IS NULL AND failed_posts = 101`))
+	require.WithinRange(t, p.retryAt[1], began.Add(5*time.Minute), time.Now().Add(5*time.Minute))
 
 	s.isDown = false
 	require.NoError(t, r.Raise(t.Context(), Alert{Kind: MailDead, Subject: "later"}))
-	require.NoError(t, r.postDue(t.Context(), s.db))
-	s.postAll()
+	require.NoError(t, p.postDue(t.Context()))
+	require.Equal(t, []string{"later"}, s.subjects())
+	p.retryAt[1] = began
+	require.NoError(t, p.postDue(t.Context()))
 	require.Equal(t, []string{"later", "ticket:b1"}, s.subjects())
+}
+
+func TestAProcessThatCannotReachTheWebhookLeavesTheAlertToAnother(t *testing.T) {
+	s := newShop(t)
+	require.NoError(t, s.process().Raise(t.Context(), dead))
+	s.exec(`UPDATE alerts SET failed_posts = 100`)
+	cutOff := s.poster()
+	cutOff.hook.client.Transport = &shop{isDown: true}
+	require.Error(t, cutOff.postDue(t.Context()))
+	require.NoError(t, cutOff.postDue(t.Context()), "it does not take the alert again")
+
+	require.NoError(t, s.poster().postDue(t.Context()))
+	require.Equal(t, []string{"ticket:b1"}, s.subjects())
 }
 
 func TestTheClaimOfAKilledProcessEnds(t *testing.T) {
 	s := newShop(t)
 	require.NoError(t, s.process().Raise(t.Context(), dead))
-	_, err := claimNext(t.Context(), s.db)
+	_, err := s.poster().claimNext(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 1, s.count(`post_after >= created_at + interval '20 s'`))
 	s.postAll()
 	require.Equal(t, []string{"ticket:b1"}, s.subjects())
 }
 
-func TestAlertsThatEmailsHaveStoppedArePostedFirst(t *testing.T) {
+// flood raises n alerts of each kind, whose subject is the kind.
+func (s *shop) flood(n int, kinds ...Kind) {
+	for _, kind := range kinds {
+		var all []Alert
+		for i := range n {
+			all = append(all, Alert{Kind: kind, Subject: string(kind), Occurrence: strconv.Itoa(i)})
+		}
+		require.NoError(s.t, s.process().Raise(s.t.Context(), all...))
+	}
+}
+
+func TestANewKindPassesAFloodOfAnother(t *testing.T) {
 	s := newShop(t)
-	require.NoError(t, s.process().Raise(t.Context(), dead))
-	require.NoError(t, s.process().Raise(t.Context(), Alert{Kind: LaneLate, Subject: "ticket"}))
+	s.flood(20, MailDead)
+	s.rejects = func(map[string]any) bool {
+		if len(s.posts) == 4 {
+			s.flood(1, SenderRejected, LaneLate)
+		}
+		return false
+	}
 	s.postAll()
-	require.Equal(t, []string{"ticket", "ticket:b1"}, s.subjects())
+	require.Len(t, s.posts, 22)
+	require.Equal(t, []string{"sender-rejected", "lane-late", "mail-dead"}, s.subjects()[5:8])
+}
+
+func TestKindsTakeTurnsAtAWebhookThatAcceptsOnePostInARound(t *testing.T) {
+	s := newShop(t)
+	s.flood(20, MailDead, MailUnknown)
+	p := s.poster()
+	for round := range 4 {
+		s.rejects = func(map[string]any) bool { return len(s.posts) > round }
+		require.Error(t, p.postDue(t.Context()))
+	}
+	require.Equal(t, []string{"mail-dead", "mail-unknown", "mail-dead", "mail-unknown"}, s.subjects())
+}
+
+func TestAFloodThatTheWebhookRejectsStopsNoOtherKind(t *testing.T) {
+	s := newShop(t)
+	s.flood(20, MailDead)
+	s.flood(2, SenderRejected)
+	s.rejects = func(post map[string]any) bool { return post["kind"] == "mail-dead" }
+	p := s.poster()
+	for range 4 {
+		require.Error(t, p.postDue(t.Context()))
+	}
+	require.Equal(t, []string{"sender-rejected", "sender-rejected"}, s.subjects())
+}
+
+func TestATableThatIsNotMigratedHasNoAlerts(t *testing.T) {
+	s := newShop(t)
+	for _, sql := range []string{`ALTER TABLE alerts DROP COLUMN post_after`, `DROP TABLE alerts`} {
+		s.exec(sql)
+		require.NoError(t, s.poster().postDue(t.Context()), sql)
+	}
 }

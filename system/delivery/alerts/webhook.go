@@ -21,10 +21,11 @@ type webhook struct {
 	client *http.Client
 }
 
-func (w *webhook) post(ctx context.Context, a Alert) error {
+func (w *webhook) post(ctx context.Context, a Alert, raisedAt time.Time) error {
 	body, err := json.Marshal(map[string]any{
 		"kind": a.Kind, "subject": terminal.Text(a.Subject), "event_id": a.EventID,
 		"attempts": a.Attempts, "detail": terminal.Text(logging.Mask(a.Detail)),
+		"raised_at": raisedAt.UTC().Format(time.RFC3339),
 	})
 	if err != nil {
 		return fmt.Errorf("encode: %w", err)

@@ -25,7 +25,7 @@ const (
 // Alerts is [alerts.Raiser].
 type Alerts interface {
 	Raise(context.Context, ...alerts.Alert) error
-	PostUnstored(context.Context, alerts.Alert) error
+	PostUnstored(ctx context.Context, a alerts.Alert, raisedAt time.Time) error
 }
 
 // Watch asks the checks of one process.
@@ -43,7 +43,8 @@ type Watch struct {
 
 // incident is the alert about one subject, as far as this process has got with it.
 type incident struct {
-	last Failure
+	last     Failure
+	raisedAt time.Time
 	// posted: the webhook has got the alert without a row. Once it is stored, its row sees to that.
 	posted bool
 	stored bool
@@ -100,7 +101,7 @@ func (w *Watch) report(ctx context.Context, incidents map[Subject]*incident, fai
 	var errs []error
 	for _, f := range failures {
 		if incidents[f.Subject] == nil {
-			incidents[f.Subject] = &incident{}
+			incidents[f.Subject] = &incident{raisedAt: time.Now()}
 		}
 		in := incidents[f.Subject]
 		in.last = f
@@ -133,7 +134,7 @@ func (w *Watch) postUnlessStored(ctx context.Context, in *incident) error {
 	if in.stored || in.posted || time.Now().Before(in.postAfter) {
 		return nil
 	}
-	if err := w.Alerts.PostUnstored(ctx, in.alert()); err != nil {
+	if err := w.Alerts.PostUnstored(ctx, in.alert(), in.raisedAt); err != nil {
 		in.failedPosts++
 		in.postAfter = time.Now().Add(alerts.RepostBackoff.Step(in.failedPosts))
 		return fmt.Errorf("alert webhook: %w", err)

@@ -33,6 +33,8 @@ type journal struct {
 	began time.Time
 	lines []string
 	last  alerts.Alert
+	// raisedAt is that of the last post without a row.
+	raisedAt time.Time
 }
 
 func (j *journal) now() int { return int(time.Since(j.began).Seconds()) }
@@ -60,7 +62,8 @@ func (j *journal) Raise(_ context.Context, all ...alerts.Alert) error {
 	return nil
 }
 
-func (j *journal) PostUnstored(_ context.Context, a alerts.Alert) error {
+func (j *journal) PostUnstored(_ context.Context, a alerts.Alert, raisedAt time.Time) error {
+	j.raisedAt = raisedAt
 	if j.during(j.webhookDown) {
 		j.note("not posted", a)
 		return errors.New("connection refused")
@@ -197,4 +200,12 @@ func gauge(t *testing.T, w *Watch) map[string]float64 {
 		}
 	}
 	return values
+}
+
+func TestALatePostSaysWhenItsAlertWasRaised(t *testing.T) {
+	t.Parallel()
+	always := []span{{0, 1000}}
+	j, _ := story{fails: map[string][]span{"database": always}, unstored: always, webhookDown: []span{{0, 200}}, stop: 301}.run(t)
+	require.Contains(t, j.lines, "220 posted Postgres")
+	require.Equal(t, 65*time.Second, j.raisedAt.Sub(j.began))
 }
