@@ -15,7 +15,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"mailproof/internal/testwait"
 	"mailproof/system/contract"
+	"mailproof/system/delivery/alerts"
 )
 
 func TestNotReadyWhilePostgresRefusesOrders(t *testing.T) {
@@ -93,15 +95,8 @@ func TestLongAReadOnlyDatabaseReachesTheWebhookAndThePage(t *testing.T) {
 		t.Skip("waits for a minute")
 	}
 	t.Parallel()
-	var posts atomic.Int64
-	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		var alert struct{ Kind, Subject string }
-		if json.NewDecoder(r.Body).Decode(&alert) == nil && alert.Kind == "not-ready" && alert.Subject == "Postgres" {
-			posts.Add(1)
-		}
-	}))
-	defer webhook.Close()
-	s := startShop(t, map[string]string{"ALERT_WEBHOOK": webhook.URL})
+	url, posts := alertWebhook(t)
+	s := startShop(t, map[string]string{"ALERT_WEBHOOK": url})
 	pageSays := func(text string) func() bool {
 		return func() bool {
 			resp, err := http.Get(s.url + "/support/")
@@ -130,4 +125,64 @@ func TestLongAReadOnlyDatabaseReachesTheWebhookAndThePage(t *testing.T) {
 	s.eventually("the alert is stored", func() bool { return one[int](s, `SELECT count(*) FROM alerts WHERE kind = 'not-ready'`) == 1 })
 	s.stop()
 	require.EqualValues(t, 1, posts.Load())
+}
+
+// alertWebhook returns its URL, and counts the posts of not-ready about Postgres.
+func alertWebhook(t *testing.T) (url string, posts *atomic.Int64) {
+	posts = new(atomic.Int64)
+	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var alert struct{ Kind, Subject string }
+		if json.NewDecoder(r.Body).Decode(&alert) == nil && alert.Kind == "not-ready" && alert.Subject == "Postgres" {
+			posts.Add(1)
+		}
+	}))
+	t.Cleanup(webhook.Close)
+	return webhook.URL, posts
+}
+
+// startObstacles keep the next start from preparing the database.
+var startObstacles = map[string]func(s *shop){
+	"a migration waits for a backup": func(s *shop) {
+		s.exec(`ALTER TABLE notifications DROP COLUMN late_request; DELETE FROM goose_delivery WHERE version_id >= 42`)
+		backup, err := pgx.Connect(s.t.Context(), s.db)
+		require.NoError(s.t, err)
+		s.t.Cleanup(func() { _ = backup.Close(context.Background()) })
+		_, err = backup.Exec(s.t.Context(), `BEGIN; LOCK notifications IN ACCESS SHARE MODE`)
+		require.NoError(s.t, err)
+	},
+	"a table cannot be read": func(s *shop) { s.exec(`ALTER TABLE goose_orders RENAME version_id TO hidden`) },
+}
+
+func TestAServiceThatCannotStartPostsStoredAlerts(t *testing.T) {
+	t.Parallel()
+	for name, obstruct := range startObstacles {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			url, posts := alertWebhook(t)
+			s := newShop(t, map[string]string{"ALERT_WEBHOOK": url})
+			obstruct(s)
+			require.NoError(t, s.alerts.Raise(t.Context(), alerts.Alert{Kind: alerts.NotReady, Subject: "Postgres"}))
+			s.runUntil("listening")
+			s.eventually("the webhook has the alert", func() bool { return posts.Load() > 0 })
+			require.False(t, s.sending.Load())
+		})
+	}
+}
+
+func TestLongAServiceThatCannotStartSaysSoAtTheWebhook(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a minute")
+	}
+	t.Parallel()
+	var all []*atomic.Int64
+	for _, obstruct := range startObstacles {
+		url, posts := alertWebhook(t)
+		s := newShop(t, map[string]string{"ALERT_WEBHOOK": url})
+		obstruct(s)
+		s.runUntil("listening")
+		all = append(all, posts)
+	}
+	for _, posts := range all {
+		testwait.Until(t, func() bool { return posts.Load() > 0 }, "each webhook has its alert")
+	}
 }
