@@ -24,9 +24,6 @@ type Config struct {
 	// Instance names this process in Postgres, in Kafka and in logs.
 	Instance string
 
-	// LockID is the advisory lock that makes the relay the only one of its
-	// database. Default 0x6f7574626f78 ("outbox").
-	LockID int64
 	// StandbyInterval is how often a relay without the lock tries to get it.
 	// Default 1 s.
 	StandbyInterval time.Duration
@@ -103,7 +100,6 @@ func (c *Config) intervalAfter(events int) time.Duration {
 }
 
 func (c Config) withDefaults() Config {
-	setDefault(&c.LockID, 0x6f7574626f78)
 	setDefault(&c.Instance, "relay")
 	setDefault(&c.StandbyInterval, time.Second)
 	setDefault(&c.SessionTimeout, 10*time.Second)

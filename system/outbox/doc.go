@@ -28,7 +28,7 @@
 // and so a relay that is paused (SIGSTOP, a frozen machine) or cut off loses the
 // lock and another takes over. The resumed relay finds its session gone
 // before its next batch. What it had in flight when it was paused may still
-// reach the broker late, as a duplicate.
+// reach the broker late, as a duplicate. The outbox of each schema has a lock of its own.
 //
 // A relay asks for the lock only while Kafka answers it. It gives the lock up when Kafka has not answered for 30 s, or
 // when a batch fails and Kafka has accepted nothing since its start. It closes its producer first, and the next term

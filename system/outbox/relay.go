@@ -46,7 +46,7 @@ const (
 	reconnectAfter = 500 * time.Millisecond
 )
 
-// Relay publishes the outbox of one database. Of several relays one leads, the
+// Relay publishes one table outbox. Of its relays one leads, and the
 // others stand by.
 type Relay struct {
 	cfg     Config

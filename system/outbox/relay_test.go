@@ -925,7 +925,7 @@ func TestMigrateDoesNotWaitForTheRelay(t *testing.T) {
 	relay, err := pgx.Connect(t.Context(), url)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, relay.Close(context.Background())) }()
-	_, err = relay.Exec(t.Context(), `SELECT pg_advisory_lock($1)`, Config{}.withDefaults().LockID)
+	_, err = relay.Exec(t.Context(), `SELECT pg_advisory_lock($1)`, databaseLock)
 	require.NoError(t, err)
 	require.NoError(t, Migrate(t.Context(), url))
 }

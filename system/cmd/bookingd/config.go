@@ -33,7 +33,7 @@ type config struct {
 	KafkaTopic  string        `env:"KAFKA_TOPIC" envDefault:"booking.events" doc:"topic of the events"`
 	NotifyEvery time.Duration `env:"NOTIFY_EVERY" envDefault:"10ms" doc:"minimum time between two notifications of the relay"`
 
-	Relay        string   `env:"RELAY" envDefault:"on" doc:"on or off; of all processes that share a database and say on, one publishes events and the others wait"`
+	Relay        string   `env:"RELAY" envDefault:"on" doc:"on or off; of all processes that share a table outbox and say on, one publishes events and the others wait"`
 	KafkaBrokers []string `env:"KAFKA_BROKERS" doc:"seed brokers, separated by commas; needed where the relay is on"`
 	kafka.Login
 	RelayDatabaseURL     string        `env:"RELAY_DATABASE_URL" secret:"url" doc:"the same database without a transaction pooler, for the relay, whose lock needs a session of its own; empty: DATABASE_URL"`
