@@ -7,7 +7,7 @@
 // advisory lock lets one run while the others wait, and then find nothing to do.
 // It refuses a pooler that shares sessions, where that lock would not hold.
 //
-// A migration waits only briefly for a lock that blocks others, and tries again until it gets it.
+// A migration waits only briefly for a lock that blocks others, and tries again until it gets it. An autovacuum gives way to it.
 // No other timeout ends a migration, whatever the role's settings are, and none ends a concurrent index build.
 //
 // Of the system it imports only pgsession and retry.
@@ -100,7 +100,7 @@ func (s Schema) up(ctx context.Context, db *sql.DB) error {
 	if err != nil {
 		return err
 	}
-	return s.retryForLocks(ctx, func() error {
+	return s.retryForLocks(ctx, db, func() error {
 		_, err := p.Up(ctx)
 		return err
 	})
@@ -108,7 +108,7 @@ func (s Schema) up(ctx context.Context, db *sql.DB) error {
 
 // retryForLocks calls up again until it gets its locks. A migration's transaction is rolled back in between, so
 // it holds no lock during the pause. One without a transaction starts again, as it does after a crash.
-func (s Schema) retryForLocks(ctx context.Context, up func() error) error {
+func (s Schema) retryForLocks(ctx context.Context, db *sql.DB, up func() error) error {
 	for n := 1; ; n++ {
 		err := up()
 		if !missedLock(err) {
@@ -119,6 +119,9 @@ func (s Schema) retryForLocks(ctx context.Context, up func() error) error {
 		}
 		if stopped := retry.Sleep(ctx, pause.After(n)); stopped != nil {
 			return errors.Join(stopped, err)
+		}
+		if err := s.interruptVacuum(ctx, db, err); err != nil {
+			return err
 		}
 	}
 }

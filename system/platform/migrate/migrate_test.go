@@ -177,3 +177,25 @@ func TestThePoolKeepsItsOwnSettings(t *testing.T) {
 	require.NoError(t, migrate.Up(t.Context(), s.pool, schemaOf(inTransaction+"CREATE TABLE other ();")))
 	require.Equal(t, "0", s.text(`SHOW lock_timeout`))
 }
+
+// It is not parallel, because it changes a setting of the whole server.
+func TestAnAutovacuumGivesWayToAMigration(t *testing.T) {
+	s := newShop(t)
+	s.exec(`ALTER SYSTEM SET autovacuum_naptime = 1`)
+	s.exec(`SELECT pg_reload_conf()`)
+	defer s.exec(`SELECT pg_reload_conf()`)
+	defer s.exec(`ALTER SYSTEM RESET autovacuum_naptime`)
+	vacuumOf := func(table string) string {
+		return s.text(`SELECT coalesce(min(pid)::text, '') FROM pg_stat_progress_vacuum WHERE relid = '` + table + `'::regclass`)
+	}
+	// A vacuum of these tables takes about an hour.
+	for _, table := range []string{"emails", "others"} {
+		s.exec(`CREATE TABLE ` + table + ` (id integer) WITH (fillfactor = 10, autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1)`)
+		s.exec(`INSERT INTO ` + table + ` SELECT generate_series(1, 200000); SELECT pg_stat_force_next_flush()`)
+		testwait.Until(t, func() bool { return vacuumOf(table) != "" }, "autovacuum works on %s", table)
+	}
+	other := vacuumOf("others")
+
+	require.NoError(t, <-s.start(t.Context(), inTransaction+"ALTER TABLE emails ADD COLUMN note text;").done)
+	require.Equal(t, other, vacuumOf("others"), "the vacuum of another table goes on")
+}

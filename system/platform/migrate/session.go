@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/stdlib"
@@ -44,14 +45,26 @@ type session struct{ *stdlib.Conn }
 
 func (s session) ExecContext(ctx context.Context, statement string, args []driver.NamedValue) (driver.Result, error) {
 	wait := lockWait
-	if concurrentIndex.MatchString(statement) {
+	if concurrentIndex.MatchString(statement) || strings.HasSuffix(statement, inVacuumMode) {
 		wait = 0
 	}
 	if _, err := s.Conn.ExecContext(ctx, fmt.Sprintf("SET lock_timeout = %d", wait.Milliseconds()), nil); err != nil {
 		return nil, err
 	}
-	return s.Conn.ExecContext(ctx, statement, args)
+	result, err := s.Conn.ExecContext(ctx, statement, args)
+	if err != nil {
+		return nil, &statementError{error: err, statement: statement}
+	}
+	return result, nil
 }
+
+// statementError adds the statement, because Postgres does not say which lock it has missed.
+type statementError struct {
+	error
+	statement string
+}
+
+func (e *statementError) Unwrap() error { return e.error }
 
 // Close ends the connection, so that the pool gives its settings to nobody else.
 func (s session) Close() error {
