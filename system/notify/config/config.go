@@ -24,6 +24,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	smtp "mailproof/system/mail"
+	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/envconfig"
 	"mailproof/system/platform/kafka"
 	"mailproof/system/sending/budget"
@@ -232,7 +233,15 @@ func checkMaxConsumers(bad report, lane string, consumers, maxConsumers int) {
 	}
 }
 
+func checkPrefetch(bad report, lane string, prefetch int) {
+	if prefetch > amqp.MaxPrefetch {
+		bad(lane+"_PREFETCH", "is %d, must be at most %d", prefetch, amqp.MaxPrefetch)
+	}
+}
+
 func (c Config) checkLanes(bad report) {
+	checkPrefetch(bad, "TICKET", c.TicketPrefetch)
+	checkPrefetch(bad, "MARKETING", c.MarketingPrefetch)
 	checkMaxConsumers(bad, "TICKET", c.TicketConsumers, c.TicketMaxConsumers)
 	checkMaxConsumers(bad, "URGENT", c.UrgentConsumers, c.UrgentMaxConsumers)
 	if ahead := c.MarketingConsumers * c.MarketingPrefetch; c.MarketingRate > 0 && float64(ahead) > c.MarketingRate*maxPrefetchWait.Seconds() {

@@ -85,6 +85,8 @@ func TestRefused(t *testing.T) {
 		"marketing emails at work below none":             {with("MARKETING_PARALLEL", "-1"), "NOTIFYD_MARKETING_PARALLEL"},
 		"a rate that is no number":                        {with("MARKETING_RATE", "NaN"), "NOTIFYD_MARKETING_RATE: is NaN"},
 		"a sweeper's rate that is no number":              {with("SWEEPER_RATE", "NaN"), "NOTIFYD_SWEEPER_RATE: is NaN"},
+		"a ticket prefetch beyond 16 bits":                {with("TICKET_PREFETCH", "65536"), "NOTIFYD_TICKET_PREFETCH: is 65536, must be at most 65535"},
+		"a marketing prefetch beyond 16 bits":             {with("MARKETING_PREFETCH", "70000"), "NOTIFYD_MARKETING_PREFETCH: is 70000, must be at most 65535"},
 		"tokens too rare for what is fetched ahead":       {with("MARKETING_RATE", "0.05"), "NOTIFYD_MARKETING_RATE: is 0.05 a second: NOTIFYD_MARKETING_CONSUMERS × NOTIFYD_MARKETING_PREFETCH = 100 deliveries"},
 		"no database connection for marketing":            {with("MARKETING_POOL", "0"), "NOTIFYD_MARKETING_POOL"},
 		"unsubscribing in the clear (RFC 8058)":           {with("UNSUBSCRIBE_URL", "http://example.test/out"), "NOTIFYD_UNSUBSCRIBE_URL"},

@@ -108,6 +108,9 @@ type ConsumerConfig struct {
 	Handle       Handler
 }
 
+// MaxPrefetch is the largest prefetch-count of basic.qos, which has 16 bits.
+const MaxPrefetch = 1<<16 - 1
+
 func (c ConsumerConfig) validate() error {
 	switch {
 	case c.Queue == "":
@@ -116,6 +119,8 @@ func (c ConsumerConfig) validate() error {
 		return fmt.Errorf("amqp consumer of %s: %d consumers, need at least 1", c.Queue, c.Consumers)
 	case c.Prefetch < 1:
 		return fmt.Errorf("amqp consumer of %s: prefetch %d, need at least 1 (0 would be without a limit)", c.Queue, c.Prefetch)
+	case c.Prefetch > MaxPrefetch:
+		return fmt.Errorf("amqp consumer of %s: prefetch %d, the limit is %d", c.Queue, c.Prefetch, MaxPrefetch)
 	case c.Parallel < 1 || c.Parallel > c.Prefetch:
 		return fmt.Errorf("amqp consumer of %s: %d parallel handlers, need 1 to prefetch %d", c.Queue, c.Parallel, c.Prefetch)
 	case c.AckWithin < 0:
