@@ -97,6 +97,10 @@ func DecodeEvent(body []byte) (Event, error) {
 		return Event{}, fmt.Errorf("%w: %w", ErrUndecodable, err)
 	}
 	if err := e.Validate(); err != nil {
+		isNewer := e.Version > EventVersionChannels // and may need other fields
+		if !isNewer {
+			err = orMissing(err, body, "version", "event_type", "event_id", "dedupe_key", "booking_id", "generation")
+		}
 		return e, fmt.Errorf("%w: %w", ErrUndecodable, err)
 	}
 	return e, nil
@@ -120,10 +124,10 @@ func (e Event) Validate() error {
 	switch e.EventType {
 	case BookingConfirmed, BookingReopened:
 		if e.Data.Recipient == "" && slices.Contains(e.TicketChannels(), Email) {
-			return errors.New("data.recipient is empty")
+			return errors.New("data.recipient is empty or missing")
 		}
 		if e.Data.Phone == "" && slices.Contains(e.Channels, SMS) {
-			return errors.New("data.phone is empty")
+			return errors.New("data.phone is empty or missing")
 		}
 		if strings.Contains(fmt.Sprint(e.Data), "\x00") {
 			return errors.New("data holds the character U+0000, which no database text can")
@@ -156,7 +160,7 @@ func checkIDs(eventID, dedupeKey, bookingID string, generation int) error {
 func checkID(id string) error {
 	switch {
 	case id == "":
-		return errors.New("is empty")
+		return errors.New("is empty or missing")
 	case len(id) > maxID:
 		return fmt.Errorf("has %d bytes, the limit is %d", len(id), maxID)
 	case strings.ContainsFunc(id, unicode.IsControl) || !utf8.ValidString(id):
@@ -212,6 +216,9 @@ func DecodeMailEvent(body []byte) (MailEvent, error) {
 		return MailEvent{}, fmt.Errorf("%w: %w", ErrUndecodable, err)
 	}
 	if err := e.validate(); err != nil {
+		if e.Schema <= EventVersion {
+			err = orMissing(err, body, "schema", "version", "event_type", "event_id", "dedupe_key", "booking_id", "generation")
+		}
 		return e, fmt.Errorf("%w: %w", ErrUndecodable, err)
 	}
 	return e, nil

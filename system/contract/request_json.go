@@ -150,7 +150,7 @@ func decodeRequestEvent(body []byte) (e RequestEvent, err error) {
 	e = outer.RequestEvent
 	switch {
 	case e.Version != EventVersion:
-		return e, fmt.Errorf("version %d is not supported, known is %d", e.Version, EventVersion)
+		return e, orMissing(fmt.Errorf("version %d is not supported, known is %d", e.Version, EventVersion), body, "version")
 	case outer.Notification == nil:
 		return e, errors.New("notification is missing")
 	case e.EventType == NotificationRequested:
