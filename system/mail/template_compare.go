@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"reflect"
 	"regexp"
 	"strings"
 	"text/template/parse"
@@ -19,6 +20,8 @@ const maxNumberLength = 1000
 
 var (
 	decimal = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?$`)
+	// significantSpelling marks a [decimal] that may be a code, a phone number or a hash: 007, +4915112345678 or 12e34.
+	significantSpelling = regexp.MustCompile(`^-?0\d|[+eE]`)
 	// quantity is a text whose alphabetical order is not the one meant: 1,200 or $95 or 90.00 EUR or 1/2/2026.
 	quantity = regexp.MustCompile(`^[-+−]?([A-Z]{0,2}\p{Sc}|[A-Z]{3}\pZ)?\pZ?-?\.?\p{Nd}[\p{Nd}.,'’\pZ]*([eE][-+]?\d+|\p{Sc}|%|\pL{1,3})?$` +
 		`|^\d\d?[/-]\d\d?[/-]\d{4}$`)
@@ -49,6 +52,49 @@ func (r rules) compare(a, b any) (int, error) {
 		return order, r.flaw("as text, 10 would come before 9; pass plain numbers, or pad them with zeros, as in 09:30")
 	}
 	return order, nil
+}
+
+// equalsAny is eq.
+func equalsAny(a, b any, further ...any) (bool, error) {
+	for _, other := range append([]any{b}, further...) {
+		if same, err := equal(a, other); same || err != nil {
+			return same, err
+		}
+	}
+	return false, nil
+}
+
+// differs is ne.
+func differs(a, b any) (bool, error) {
+	same, err := equal(a, b)
+	return !same, err
+}
+
+// equal compares two plain decimals by their exact values, and other texts by their bytes. A null is the empty text.
+func equal(a, b any) (bool, error) {
+	x, aIsNumber := parsePlainDecimal(a)
+	y, bIsNumber := parsePlainDecimal(b)
+	if aIsNumber && bIsNumber {
+		return x.Cmp(y) == 0, nil
+	}
+	s := reflect.ValueOf(a)
+	t := reflect.ValueOf(b)
+	switch {
+	case a == nil || b == nil:
+		return a == b, nil
+	case s.Kind() == reflect.String && t.Kind() == reflect.String:
+		return s.String() == t.String(), nil
+	case s.Kind() == reflect.Bool && t.Kind() == reflect.Bool:
+		return a == b, nil
+	}
+	return false, errors.New("both values must be plain numbers such as 1200.50, or both texts, or both booleans")
+}
+
+func parsePlainDecimal(value any) (*big.Rat, bool) {
+	if text, isText := value.(string); isText && significantSpelling.MatchString(strings.TrimSpace(text)) {
+		return nil, false
+	}
+	return parseDecimal(value)
 }
 
 func compareTimes(s, t string) (order int, areTimes bool) {
@@ -85,7 +131,8 @@ func parseDecimal(value any) (*big.Rat, bool) {
 // quoteLongConstants keeps the digits of a compared constant that a float64 would lose.
 func quoteLongConstants(call *parse.CommandNode) {
 	const float64Digits = 15
-	if comparisons[call.Args[0].String()] == nil {
+	function := call.Args[0].String()
+	if comparisons[function] == nil && function != "eq" && function != "ne" {
 		return
 	}
 	for i, arg := range call.Args {

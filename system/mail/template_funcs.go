@@ -36,7 +36,7 @@ func (r rules) funcs() map[string]any {
 	encoded.plusIsSpace = true
 	funcs := map[string]any{
 		"join": joinTexts, "optional": optionalField, "index": indexField, "printf": r.printf, guardFunc: asText,
-		"print": r.print, "println": ofTexts(fmt.Sprintln), "len": length, "slice": r.slice,
+		"print": r.print, "println": ofTexts(fmt.Sprintln), "len": length, "slice": r.slice, "eq": equalsAny, "ne": differs,
 		"html": ofTexts(htmltemplate.HTMLEscaper), "js": ofTexts(htmltemplate.JSEscaper), "urlquery": ofTexts(htmltemplate.URLQueryEscaper),
 		conditionFunc: asCondition, doubtFunc: r.refuseDoubt, "inPath": inPath, "printEncoded": encoded.print, "printfEncoded": encoded.printf,
 	}

@@ -23,7 +23,13 @@ func TestFunctionsGiveWhatTheAuthorMeant(t *testing.T) {
 		{`{{lt .a "2026-10-01"}} {{lt .b "Bob"}}`, `{"a":"2026-09-30","b":"Ann"}`, "true true"},
 		{`{{lt .a .b}}`, `{"a":"2027-01-02T10:00:00+09:00","b":"2027-01-02T05:00:00Z"}`, "true"},
 		{`{{lt .a "10:00"}} {{lt .b "Row A"}}`, `{"a":"09:30","b":"Row 12"}`, "true true"},
-		{`{{.a}} {{eq .a "0"}} {{if .a}}true{{else}}false{{end}}`, `{"a":0.0}`, "0.0 false false"},
+		{`{{.a}} {{eq .a "0"}} {{if .a}}true{{else}}false{{end}}`, `{"a":0.0}`, "0.0 true false"},
+		{`{{eq .a 0}} {{ne .a "0"}} {{eq .a .b}} {{eq .a 1 0.0}} {{eq .a 1 2}}`, `{"a":0.00,"b":" -0 "}`, "true false true true false"},
+		{`{{eq .a "19.9"}} {{eq .a 19.9}} {{ne .a 19.91}} {{eq .b 0.00001}}`, `{"a":"19.90","b":0.000010}`, "true true true true"},
+		{`{{eq .a .b}} {{eq .a 12345678901234567.1}}`, `{"a":12345678901234567.1,"b":12345678901234567.2}`, "false true"},
+		{`{{eq .a "7"}} {{eq .a "007"}} {{eq .b "49"}} {{eq .c "1000"}} {{eq .c "1e3"}}`, `{"a":"007","b":"+49","c":1e3}`, "false true false false true"},
+		{`{{eq (len .a) .b}} {{eq (len .a) 2}} {{eq (index .a 1) ""}}`, `{"a":[1,null],"b":2}`, "true true true"},
+		{`{{eq .a true}} {{ne .b ""}} {{eq .b "n/a"}} {{eq .b nil}}`, `{"a":true,"b":0}`, "true true false false"},
 		{`{{slice .a 0 1}}. {{slice .a 1}} {{len .a}}`, `{"a":"Émile"}`, "É. mile 5"},
 		{`{{join (slice .a 1)}}`, `{"a":[1,2,3]}`, "2, 3"},
 		{`{{printf "Save %s%%! %03d" .a (len .a)}}`, `{"a":20}`, "Save 20%! 002"},
@@ -61,7 +67,10 @@ func TestDoubtfulCallsRefuseOnlyNewRequests(t *testing.T) {
 
 func TestImpossibleCallsAreErrors(t *testing.T) {
 	t.Parallel()
-	for _, call := range []string{`lt .list 2`, `lt .yes "a"`, `lt .text 2`, `len .yes`, `slice .list 2`, `slice .text 2 1`, `printf "%d" .text`} {
+	for _, call := range []string{
+		`lt .list 2`, `lt .yes "a"`, `lt .text 2`, `len .yes`, `slice .list 2`, `slice .text 2 1`, `printf "%d" .text`,
+		`eq .text 0`, `ne .yes "true"`, `eq .list .list`, `eq "007" 7`,
+	} {
 		r := files{"reset.en.txt": textFile("s", "{{"+call+"}}")}.renderer(t)
 		_, err := r.Content(reset(`{"list":[1],"yes":true,"text":"50%!"}`))
 		assert.ErrorContains(t, err, call)
