@@ -63,7 +63,7 @@ func addFlawChecks(n *parse.ActionNode, name, source string, links linkFacts) {
 			cause = "has &, + or #, which would change the link; end the action with | urlquery"
 		case escaper == "_html_template_urlnormalizer" && links.starts[n.Pos]:
 			check = "refuseSchemeless"
-			cause = "begins a link and " + noSchemeAdvice
+			cause = beginsWithoutScheme
 		case escaper == "_html_template_urlescaper" && links.printsEncoded(n):
 			check = "refuseEncodedTwice"
 			cause = "would be encoded twice; assign the variable without urlquery"
@@ -74,6 +74,9 @@ func addFlawChecks(n *parse.ActionNode, name, source string, links linkFacts) {
 			continue
 		}
 		commands = append(commands, callNode(n.Pos, check, name+" "+cause))
+		if command.Args[0].String() == "_html_template_srcsetescaper" && links.starts[n.Pos] { // it has a second check
+			commands = append(commands, callNode(n.Pos, "refuseSchemeless", name+" "+beginsWithoutScheme))
+		}
 	}
 	n.Pipe.Cmds = commands
 }

@@ -8,18 +8,35 @@ import (
 	"text/template/parse"
 )
 
-// An email has no address of its own, so a link without a scheme leads nowhere.
+// An email has no address of its own, so a link or an image without a scheme leads nowhere.
 
-const noSchemeAdvice = "has no scheme, so it leads nowhere in an email; begin it with https://"
+const (
+	noSchemeAdvice      = "has no scheme, so it leads nowhere in an email; begin it with https://"
+	beginsWithoutScheme = "begins a link and " + noSchemeAdvice
+)
+
+// These patterns end where a URL begins.
+const (
+	valueOpens    = `\s*=\s*["']?\s*`
+	cssImageOpens = `\b(?:background|list-style)(?:-image)?\s*:[^;{}<>"']*?\burl\(\s*(?:["']|&quot;|&#3[49];)?\s*`
+)
 
 var (
-	// fixedLink has the text with which a link of an HTML file begins, and then [notText] if an action follows.
-	fixedLink = regexp.MustCompile(`(?i)<(?:a|area|v:\w+)\s(?:[^<>]*\s)?href\s*=\s*["']?\s*([^"'\s>\x00]+\x00?)`)
+	// fixedURLs have the text with which a URL of an HTML file begins, and then [notText] if an action follows.
+	fixedURLs = []struct {
+		what    string
+		pattern *regexp.Regexp
+	}{
+		{"link", regexp.MustCompile(`(?i)<(?:a|area|v:\w+)\s(?:[^<>]*\s)?href` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
+		{"image", regexp.MustCompile(`(?i)<(?:img|source|video|v:\w+)\s(?:[^<>]*\s)?src` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
+		{"image", regexp.MustCompile(`(?i)<\w+\s(?:[^<>]*\s)?(?:srcset|background|poster)` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
+		{"image", regexp.MustCompile(`(?i)` + cssImageOpens + `([^"'\s)&\x00][^"'\s)\x00]*\x00?)`)},
+	}
 	// goodStart is a scheme, the beginning of one, or a place in the email.
 	goodStart = regexp.MustCompile(`^(#|[A-Za-z][A-Za-z0-9+.-]*(:|&#58;)|[A-Za-z]+\x00)`)
 	// schemeless is for a value that has passed the filter of html/template.
 	schemeless = regexp.MustCompile(`^$|^[^:#/]*/|^[^:#]+(#|$)`)
-	hrefOpens  = regexp.MustCompile(`(?i)\shref\s*=\s*["']?\s*$`)
+	urlOpens   = regexp.MustCompile(`(?i)(\s(href|src|srcset|background|poster)` + valueOpens + `|` + cssImageOpens + `)$`)
 	// queryParameter ends the text before a value in a query.
 	queryParameter = regexp.MustCompile(`[?&][\w.-]+=$`)
 	// pathSegment ends the text before a value in a path.
@@ -27,17 +44,22 @@ var (
 	encodedTwice = regexp.MustCompile(`%25|%2b`)
 )
 
-// linksWithoutScheme checks the links that begin in the [literalText] of an HTML file.
+// linksWithoutScheme checks the links and images whose URLs begin in the [literalText] of an HTML file.
 func linksWithoutScheme(f templateFile, text string) (problems []string) {
-	for _, at := range fixedLink.FindAllStringSubmatchIndex(text, -1) {
-		if link := text[at[2]:at[3]]; !goodStart.MatchString(link) && len(leftoversInLine(`href="`+link)) == 0 {
-			problems = append(problems, fmt.Sprintf("%s:%d: the link %s %s", f.path, 1+strings.Count(text[:at[2]], "\n"), shown(link), noSchemeAdvice))
+	for _, fixed := range fixedURLs {
+		for _, at := range fixed.pattern.FindAllStringSubmatchIndex(text, -1) {
+			link := text[at[2]:at[3]]
+			if goodStart.MatchString(link) || len(leftoversInLine(`href="`+link)) > 0 {
+				continue
+			}
+			line := 1 + strings.Count(text[:at[2]], "\n")
+			problems = append(problems, fmt.Sprintf("%s:%d: the %s %s %s", f.path, line, fixed.what, shown(link), noSchemeAdvice))
 		}
 	}
 	return problems
 }
 
-// findLinkStarts notes each action whose value begins a link. atStart says whether the list itself does, and the
+// findLinkStarts notes each action whose value begins a link or the URL of an image. atStart says whether the list itself does, and the
 // result whether what follows it does.
 func findLinkStarts(nodes *parse.ListNode, atStart bool, starts map[parse.Pos]bool) bool {
 	if nodes == nil {
@@ -50,7 +72,7 @@ func findLinkStarts(nodes *parse.ListNode, atStart bool, starts map[parse.Pos]bo
 	for i, node := range nodes.Nodes {
 		switch n := node.(type) {
 		case *parse.TextNode:
-			atStart = hrefOpens.Match(n.Text)
+			atStart = urlOpens.Match(n.Text)
 		case *parse.IfNode:
 			atStart = branch(n.BranchNode)
 		case *parse.WithNode:
