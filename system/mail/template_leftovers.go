@@ -71,12 +71,16 @@ func readDeclared(folder string) (declared []string, err error) {
 	return declared, err
 }
 
-// checkLiteralText refuses the leftovers and the dead links of a file that parses.
-func checkLiteralText(f templateFile, declared []string) error {
-	text := literalText(f)
+func withoutDeclared(text string, declared []string) string {
 	for _, placeholder := range declared {
 		text = strings.ReplaceAll(text, placeholder, blank(placeholder))
 	}
+	return text
+}
+
+// checkLiteralText refuses the leftovers and the dead links of a file that parses.
+func checkLiteralText(f templateFile, declared []string) error {
+	text := withoutDeclared(literalText(f), declared)
 	problems := leftovers(f, text)
 	if f.html {
 		problems = append(problems, linksWithoutScheme(f, text)...)
@@ -90,7 +94,7 @@ func checkLiteralText(f templateFile, declared []string) error {
 func leftovers(f templateFile, text string) (problems []string) {
 	for i, line := range strings.Split(text, "\n") {
 		for _, leftover := range leftoversInLine(line) {
-			problem := fmt.Sprintf("%s:%d: %s", f.path, i+1, leftover)
+			problem := fmt.Sprintf("%s:%d: %s", f.path, i+1, leftover.problem())
 			if slices.Contains(problems, problem) {
 				continue
 			}
@@ -144,15 +148,23 @@ func blank(text string) string {
 	return string(out)
 }
 
-func leftoversInLine(line string) (problems []string) {
-	foreign := func(placeholder, system string) {
-		problems = append(problems, fmt.Sprintf("%s looks like a placeholder of %s, and would not be filled in; write a field as {{.name}}. %s",
-			shown(placeholder), system, ifMeant(placeholder)))
+// leftover is one of a line. Its system is empty for an action in double braces.
+type leftover struct{ placeholder, system string }
+
+// problem is for a leftover in a template.
+func (l leftover) problem() string {
+	if l.system == "" {
+		return shown(l.placeholder) + " is percent-encoded or HTML-escaped, as by a CSS inliner or an editor, so it would not be filled in; " +
+			"write it with plain braces. " + ifMeant(l.placeholder)
 	}
+	return fmt.Sprintf("%s looks like a placeholder of %s, and would not be filled in; write a field as {{.name}}. %s",
+		shown(l.placeholder), l.system, ifMeant(l.placeholder))
+}
+
+func leftoversInLine(line string) (found []leftover) {
 	decoded := decodeTwice(line)
 	for _, action := range doubleBraces.FindAllString(decoded, -1) {
-		problems = append(problems, shown(action)+" is percent-encoded or HTML-escaped, as by a CSS inliner or an editor, so it would not be filled in; "+
-			"write it with plain braces. "+ifMeant(action))
+		found = append(found, leftover{placeholder: action})
 	}
 	decoded = doubleBraces.ReplaceAllString(decoded, notText)
 	for _, syntax := range foreignSyntaxes {
@@ -161,16 +173,16 @@ func leftoversInLine(line string) (problems []string) {
 			searched = line
 		}
 		for _, groups := range syntax.pattern.FindAllStringSubmatch(searched, -1) {
-			foreign(groups[1], syntax.system)
+			found = append(found, leftover{groups[1], syntax.system})
 		}
 	}
 	for _, groups := range betweenPercents.FindAllStringSubmatch(line, -1) {
 		isPercentEncoding := hexPair.MatchString(groups[2]) && hexPair.MatchString(groups[3]) // as in %A9tage%20
 		if !isPercentEncoding {
-			foreign(groups[1], "Mailgun, SendGrid or Salesforce")
+			found = append(found, leftover{groups[1], "Mailgun, SendGrid or Salesforce"})
 		}
 	}
-	return problems
+	return found
 }
 
 // decodeTwice undoes HTML escapes, and the percent-encoding of ASCII. A link inside a link is encoded twice.

@@ -24,6 +24,7 @@ type Templates struct {
 	sms    *Templates                         // nil in the templates of SMS themselves
 	// fallback is for a recipient without a locale, or with one that the template lacks.
 	fallback string
+	declared []string // the lines of [declaredFile]
 }
 
 // builtIn cannot fail unless the program is built wrongly, and then [LoadTemplates] says why.
@@ -56,7 +57,7 @@ func loadTemplates(folder, fallback string) (*Templates, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Templates{byName: map[string]map[string]*translation{}, fallback: fallback}
+	t := &Templates{byName: map[string]map[string]*translation{}, fallback: fallback, declared: declared}
 	t.sms = &Templates{byName: map[string]map[string]*translation{}, fallback: fallback}
 	var problems []error
 	for _, f := range files {
