@@ -192,7 +192,7 @@ func (r Request) validate(now time.Time, n *notes) error {
 	if c := r.Common; !utf8.ValidString(c.Headline + c.Text + c.Name + c.Locale + c.Link) {
 		return fmt.Errorf("%w: a common field is not UTF-8", ErrInvalid)
 	}
-	if _, err := r.Common.Fields.Decode(); err != nil {
+	if err := r.templates.CheckCommon(r.Common); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	return nil
