@@ -15,16 +15,23 @@ import (
 
 // EncodingError is the first line that is not text in the encoding in which it was read.
 type EncodingError struct {
-	Line int // from 1
+	Line   int  // from 1
+	IsUTF8 bool // although another encoding was named
 }
 
-// EncodingAdvice is an [EncodingError] without its line.
-const EncodingAdvice = "not UTF-8: save the list as UTF-8, or name its encoding with --encoding"
+// Advice is the error without its line.
+func (e *EncodingError) Advice() string {
+	if e.IsUTF8 {
+		return "this is UTF-8, which the named encoding would garble: leave out --encoding"
+	}
+	return "not UTF-8: save the list as UTF-8, or name its encoding with --encoding"
+}
 
-func (e *EncodingError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, EncodingAdvice) }
+func (e *EncodingError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Advice()) }
 
 // Strict returns a list as UTF-8. Its encoding is that of its byte-order mark, else the named one, else UTF-8.
 // The reader returns what comes before the first invalid byte or NUL, and then an [EncodingError].
+// It does the same at the first letter beyond ASCII of a list that is UTF-8, if another encoding is named.
 func Strict(r io.Reader, named string) (io.Reader, error) {
 	var decoder transform.Transformer = transform.Nop
 	if named != "" {
@@ -34,9 +41,25 @@ func Strict(r io.Reader, named string) (io.Reader, error) {
 		}
 		if enc != unicode.UTF8 { // whose decoder would replace what is invalid
 			decoder = enc.NewDecoder()
+			r = newUTF8Guard(r)
 		}
 	}
-	return transform.NewReader(transform.NewReader(r, &markDecoder{unmarked: decoder}), &validator{}), nil
+	v := &validator{}
+	return &strictReader{text: transform.NewReader(transform.NewReader(r, &markDecoder{unmarked: decoder}), v), validator: v}, nil
+}
+
+// strictReader gives [errUTF8] its line.
+type strictReader struct {
+	text      io.Reader
+	validator *validator
+}
+
+func (s *strictReader) Read(p []byte) (int, error) {
+	n, err := s.text.Read(p)
+	if errors.Is(err, errUTF8) {
+		err = &EncodingError{Line: s.validator.lineEnds + 1, IsUTF8: true}
+	}
+	return n, err
 }
 
 // markDecoder is [unicode.BOMOverride] with UTF-32, whose mark that takes for the one of UTF-16.

@@ -50,3 +50,35 @@ func TestStrictNamesTheLineThatIsNoText(t *testing.T) {
 		require.Equal(t, c.before, text)
 	}
 }
+
+func TestStrictRefusesUTF8UnderAnotherName(t *testing.T) {
+	for _, c := range []struct {
+		before, rest string
+		line         int
+	}{
+		{"email,name\r\nj@a.test,J", "ürgen Müller\r\n", 2},
+		{"", "Émile", 1},
+		{strings.Repeat("a\n", lookahead), strings.Repeat("ễ", lookahead), lookahead + 1},
+	} {
+		text, err := readStrict(t, c.before+c.rest, "windows-1252")
+		require.Equal(t, &EncodingError{Line: c.line, IsUTF8: true}, err)
+		require.ErrorContains(t, err, "leave out --encoding")
+		require.Equal(t, c.before, text)
+	}
+}
+
+func TestStrictReadsTheNamedEncodingIfAPartHappensToBeUTF8(t *testing.T) {
+	for raw, want := range map[string]string{"": "", "ascii\n": "ascii\n", "NESCAF\xc9\xae\nJ\xfcrgen": "NESCAFÉ®\nJürgen", "Jos\xe9": "José"} {
+		text, err := readStrict(t, raw, "windows-1252")
+		require.NoError(t, err)
+		require.Equal(t, want, text)
+	}
+}
+
+func TestStrictPassesOnTheErrorOfItsReader(t *testing.T) {
+	r, err := Strict(iotest.TimeoutReader(strings.NewReader("Jos\xe9\n")), "windows-1252")
+	require.NoError(t, err)
+	text, err := io.ReadAll(r)
+	require.ErrorIs(t, err, iotest.ErrTimeout)
+	require.Equal(t, "José\n", string(text))
+}

@@ -79,7 +79,7 @@ func (t *text) encodingError() error {
 	if !ok {
 		return nil
 	}
-	return lastLine{&LineError{Line: bad.Line, Reason: textfile.EncodingAdvice + " (over HTTP: encoding)"}}
+	return lastLine{&LineError{Line: bad.Line, Reason: bad.Advice() + " (over HTTP: encoding)"}}
 }
 
 // splitLines ends a line at LF, CRLF or CR. It drops a line that an error cut off: half
