@@ -98,10 +98,7 @@ type ConflictError struct {
 
 func (e *ConflictError) Error() string { return e.Reason }
 
-const (
-	maxText  = 500
-	maxSeats = 100
-)
+const maxText = 500
 
 var (
 	// A colon is not allowed: "ticket:a:v2" must mean the second generation of
@@ -134,9 +131,6 @@ func (r Request) Validate() error {
 	if len(r.Recipient) > maxText { // it is stored as it was written
 		return &InvalidError{"recipient", unusable(r.Recipient)}
 	}
-	if len(r.Seats) > maxSeats {
-		return &InvalidError{"seats", fmt.Sprintf("must not be more than %d", maxSeats)}
-	}
 	texts := []struct{ field, value string }{
 		{"recipient", address.Trim(r.Recipient)}, {"name", r.Name}, {"locale", r.Locale}, {"event", r.Event},
 	}
@@ -153,6 +147,18 @@ func (r Request) Validate() error {
 	}
 	if (r.Amount != "" || r.Currency != "") && !currencyPattern.MatchString(r.Currency) {
 		return &InvalidError{"currency", "must be a code of three capital letters when there is an amount"}
+	}
+	return nil
+}
+
+// checkTicket returns an [InvalidError] if a canonical request is too large for its ticket.
+func (r Request) checkTicket() error {
+	data := contract.EventData{Name: r.Name, Event: r.Event, Seats: r.Seats, Amount: r.Amount, Currency: r.Currency}
+	if goesBy(r.Channels, contract.SMS) {
+		data.Phone = r.Phone
+	}
+	if tooLarge := data.CheckTicket(); tooLarge != nil {
+		return &InvalidError{tooLarge.Field, tooLarge.Reason}
 	}
 	return nil
 }

@@ -83,7 +83,6 @@ func TestValidate(t *testing.T) {
 		"name":       func(r *Request) { r.Name = "nul\x00" },
 		"event":      func(r *Request) { r.Event = strings.Repeat("x", 501) },
 		"locale":     func(r *Request) { r.Locale = "\xff" },
-		"seats":      func(r *Request) { r.Seats = make([]string, 101) },
 		"seats ":     func(r *Request) { r.Seats = []string{"A\n1"} },
 		"amount":     func(r *Request) { r.Amount = "12,5" },
 		"currency":   func(r *Request) { r.Currency = "" },

@@ -10,15 +10,13 @@ import (
 	"net/url"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"mailproof/system/contract"
 )
 
 const (
 	maxKey   = 256 // the longest key that Resend takes (OB-04)
-	maxField = 200 // runes of one field of the event in an email
-	maxSeats = 100
+	maxField = 200 // runes of a subject, a headline, or a name in a header
 )
 
 // RendererConfig names the sender.
@@ -175,6 +173,9 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 		return parts{}, fmt.Errorf("template %s: %w", in.Template, err)
 	}
 	p, err := r.execute(tr, fields, in.DedupeKey)
+	if err != nil && in.Channel == contract.SMS && in.Template == contract.TemplateTicketConfirmed {
+		p, err = r.executeShortened(tr, in, err)
+	}
 	p.name, p.unsubscribe = name, unsubscribe
 	if err == nil && in.ResendNote {
 		locale, _ := r.templates.of(in.Channel).Locale(in.Template, in.WantedLocale())
@@ -200,11 +201,7 @@ func (r *Renderer) execute(tr *translation, fields map[string]any, dedupeKey str
 func (in Rendering) fields(unsubscribe string) (fields map[string]any, name string, err error) {
 	switch {
 	case in.Template == contract.TemplateTicketConfirmed:
-		v := newView(in)
-		if in.Channel == contract.SMS {
-			v.Seats = fewSeats(v.Seats)
-		}
-		return v.ofTicket(), v.Name, nil
+		return newView(in).ofTicket(), oneLine(in.Data.Name), nil
 	case unsubscribe != "":
 		fields, err = campaignFields(in.Template, in.Campaign, unsubscribe)
 		return fields, oneLine(in.Campaign.Name), err
@@ -229,26 +226,7 @@ func checkKey(key string) error {
 	return nil
 }
 
-// CheckTicket returns an error for the first field of a booking that its ticket would cut short. The error holds no
-// value of a field.
-func CheckTicket(d contract.EventData) error {
-	if len(d.Seats) > maxSeats {
-		return fmt.Errorf("seats must not be more than %d", maxSeats)
-	}
-	texts := [][2]string{{"name", d.Name}, {"event", d.Event}, {"amount", d.Amount}, {"currency", d.Currency}}
-	for _, seat := range d.Seats {
-		texts = append(texts, [2]string{"seats", seat})
-	}
-	for _, text := range texts {
-		if utf8.RuneCountInString(words(visible(text[1]))) > maxField {
-			return fmt.Errorf("%s must not be longer than %d characters", text[0], maxField)
-		}
-	}
-	return nil
-}
-
-// view is what the template of a ticket sees: one line each, bounded, without control
-// characters.
+// view is what the template of a ticket sees: one line each, without control characters.
 type view struct {
 	BookingID, Name, Event, Price string
 	Seats                         []string
@@ -259,13 +237,13 @@ func (v view) ofTicket() map[string]any {
 }
 
 func newView(in Rendering) view {
-	v := view{BookingID: oneLine(in.BookingID), Name: oneLine(in.Data.Name), Event: oneLine(in.Data.Event)}
-	v.Price = strings.TrimSpace(oneLine(in.Data.Amount) + " " + oneLine(in.Data.Currency))
+	v := view{BookingID: wholeLine(in.BookingID), Name: wholeLine(in.Data.Name), Event: wholeLine(in.Data.Event)}
+	v.Price = strings.TrimSpace(wholeLine(in.Data.Amount) + " " + wholeLine(in.Data.Currency))
 	if in.Data.Amount == "" {
 		v.Price = ""
 	}
-	for _, s := range in.Data.Seats[:min(len(in.Data.Seats), maxSeats)] {
-		v.Seats = append(v.Seats, oneLine(s))
+	for _, s := range in.Data.Seats {
+		v.Seats = append(v.Seats, wholeLine(s))
 	}
 	return v
 }

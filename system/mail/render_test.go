@@ -3,6 +3,7 @@ package mail_test
 import (
 	"bytes"
 	"encoding/base64"
+	"fmt"
 	"io"
 	"mime"
 	"mime/multipart"
@@ -302,4 +303,25 @@ func TestParsedAddressesAreHarmless(t *testing.T) {
 		require.NoError(rt, err)
 		require.Len(rt, list, 1)
 	})
+}
+
+func TestATicketShowsEverything(t *testing.T) {
+	t.Parallel()
+	r := renderer(t)
+	in := rendering()
+	in.BookingID = strings.Repeat("b", 256)
+	in.Data = contract.EventData{Name: strings.Repeat("n", 1200), Event: strings.Repeat("Final. ", 39) + "Door 7, on 30 May at 19:30."}
+	for i := range 120 {
+		in.Data.Seats = append(in.Data.Seats, fmt.Sprintf("%0201d", i))
+	}
+	shown := content(t, r, in)
+	for _, value := range append([]string{in.BookingID, in.Data.Name, in.Data.Event}, in.Data.Seats...) {
+		require.Contains(t, shown.Text, value)
+		require.Contains(t, shown.HTML, value)
+	}
+	m, err := r.Render(in)
+	require.NoError(t, err)
+	for line := range bytes.Lines(m.Bytes) {
+		require.Less(t, len(line), 1000, "RFC 5321 4.5.3.1.6")
+	}
 }

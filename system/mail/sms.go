@@ -61,7 +61,21 @@ func checkSMS(text string) error {
 	return nil
 }
 
-// fewSeats ends a long list with "...", so that a large booking does not lose its SMS.
+// executeShortened renders a ticket that is too long for an SMS, so that a large booking from Kafka does not lose it.
+func (r *Renderer) executeShortened(tr *translation, in Rendering, tooLong error) (parts, error) {
+	v := newView(in)
+	v.Name = oneLine(v.Name)
+	v.Event = oneLine(v.Event)
+	v.Price = oneLine(v.Price)
+	v.Seats = fewSeats(v.Seats)
+	p, err := r.execute(tr, v.ofTicket(), in.DedupeKey)
+	if err == nil {
+		r.log.Warn("message rendered with a flaw", "dedupe_key", in.DedupeKey, "error", fmt.Errorf("shortened: %w", tooLong))
+	}
+	return p, err
+}
+
+// fewSeats ends a long list with "...".
 func fewSeats(seats []string) []string {
 	room := 300 // bytes
 	for i, seat := range seats {

@@ -31,6 +31,23 @@ func TestAnSMSIsItsTextUnderEachTransport(t *testing.T) {
 	}
 }
 
+func TestABookingThatIsAcceptedFitsItsSMS(t *testing.T) {
+	t.Parallel()
+	r := files{"ticket-confirmed.en.txt": textFile("own", "email")}.renderer(t)
+	in := asSMS(rendering())
+	in.BookingID = strings.Repeat("b", 100)
+	in.Data = contract.EventData{Phone: in.To, Event: strings.Repeat("e", 200), Seats: slices.Repeat([]string{"Block 17"}, 100)}
+	require.Nil(t, in.Data.CheckTicket())
+	for _, in.Locale = range []string{"en", "vi"} {
+		m, err := r.Render(in)
+		require.NoError(t, err)
+		require.Contains(t, string(m.Bytes), in.Data.Event)
+		require.Equal(t, 100, strings.Count(string(m.Bytes), "Block 17"))
+	}
+	in.Data.Name = "Ann"
+	require.ErrorContains(t, in.Data.CheckTicket(), "seats do not fit into an SMS")
+}
+
 func TestTheLargestBookingStillGetsItsSMS(t *testing.T) {
 	t.Parallel()
 	r := files{"ticket-confirmed.en.txt": textFile("own", "email")}.renderer(t)

@@ -37,7 +37,10 @@ func partOfSpelling(r rune) bool {
 
 // oneLine makes one bounded line of a text: with a line end in a name, whoever
 // books could write headers.
-func oneLine(s string) string { return shorten(words(visible(s)), maxField) }
+func oneLine(s string) string { return shorten(wholeLine(s), maxField) }
+
+// wholeLine is [oneLine] without a bound.
+func wholeLine(s string) string { return words(visible(s)) }
 
 func words(s string) string { return strings.Join(strings.Fields(s), " ") }
 

@@ -15,7 +15,6 @@ import (
 	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/copies"
-	"mailproof/system/mail"
 	"mailproof/system/platform/pgsession"
 	"mailproof/system/sending/sweeper"
 )
@@ -98,7 +97,7 @@ func (s *Service) Place(ctx context.Context, id string, details contract.EventDa
 	// It does not end when the client disconnects, because the client could then not know whether the order was stored.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.StatementTimeout+timeoutGrace)
 	defer cancel()
-	if tooLong := mail.CheckTicket(details); tooLong != nil {
+	if tooLong := details.CheckTicket(); tooLong != nil {
 		o, err = s.repeated(ctx, id, details) // an earlier release may have stored it, and then 400 would be untrue
 		if errors.Is(err, pgx.ErrNoRows) || errors.Is(err, ErrConflict) {
 			return Order{}, invalid(tooLong.Error())
