@@ -19,11 +19,11 @@ func locales() []string {
 	return []string{"en", "vi", "", "en", "vi-VN", "en-GB", "vi", "VI", "vi_VN", "fr", "en", "../vi"}
 }
 
-// reshapedTexts do not arrive as they are: an email shows one line of 200 characters.
+// reshapedTexts do not arrive as they are: an email shows one line, and a subject 200 characters.
 func reshapedTexts() []string {
 	return []string{
 		"  two  spaces,\u00a0no\u2028line \u202eturned ",
-		strings.Repeat("Mary Ann ", 30),
+		strings.Repeat("Mary Ann ", 20),
 		strings.Repeat("é", 170),
 	}
 }
@@ -47,10 +47,10 @@ func enteredFor(booking string) entered {
 		return entered{}
 	}
 	if present("name") {
-		e.name = booking + " " + text
+		e.name = withinLimit(booking + " " + text)
 	}
 	if present("event") {
-		e.event = "Final of " + booking + " " + text
+		e.event = withinLimit("Final of " + booking + " " + text)
 	}
 	if present("amount") {
 		e.amount = fmt.Sprint(n) + pick("cents", ".50", ".00", "0", "", ".5", ".0125")
@@ -60,12 +60,30 @@ func enteredFor(booking string) entered {
 	}
 	seats := []int{0, 1, 1, 2, 2, 3, 4}[drawOf(booking, "seats")%7]
 	if drawOf(booking, "all seats")%100 == 0 {
-		seats = 100
+		e.seats = wholeRow(n)
+		return e
 	}
 	for i := range seats {
 		e.seats = append(e.seats, fmt.Sprintf("R%d-%d%s", n, seats-i, pick("seat", "", "", "", " <box>  É")))
 	}
 	return e
+}
+
+// withinLimit shortens a text as its customer must: the services refuse more than 200 characters.
+func withinLimit(text string) string {
+	if shown(text) != inOneLine(text) {
+		return shown(text)
+	}
+	return text
+}
+
+// wholeRow has as many seats as a booking may have, with names so short that they fit into an SMS.
+func wholeRow(n int) []string {
+	seats := make([]string, 100)
+	for i := range seats {
+		seats[i] = fmt.Sprintf("R%d-%d", n%10, len(seats)-i)
+	}
+	return seats
 }
 
 // futureField is one that no release knows.
@@ -82,17 +100,6 @@ func requestOf(booking, recipient string) map[string]any {
 	}
 	if len(e.seats) > 0 {
 		request["seats"] = e.seats
-	}
-	return request
-}
-
-// orderOf is the request of an order's customer, who shortens a text as the ticket would: monolithd refuses a longer one.
-func orderOf(order, recipient string) map[string]any {
-	request := requestOf(order, recipient)
-	for _, field := range []string{"name", "event"} {
-		if text, _ := request[field].(string); shown(text) != inOneLine(text) {
-			request[field] = shown(text)
-		}
 	}
 	return request
 }

@@ -52,22 +52,13 @@ func TestModelOfTicketsAgreesWithTheRenderer(t *testing.T) {
 	}
 }
 
-func TestOrdersFitTheirTickets(t *testing.T) {
+func TestBookingsFitTheirTickets(t *testing.T) {
 	t.Parallel()
-	shortened := 0
-	for i := range 2000 {
-		id := fmt.Sprint("b", i)
-		e, order := enteredFor(id), orderOf(id, "ann@customers.test")
-		data := contract.EventData{Locale: e.locale, Seats: e.seats, Amount: e.amount, Currency: e.currency}
-		data.Name, _ = order["name"].(string)
-		data.Event, _ = order["event"].(string)
-		require.NoError(t, mail.CheckTicket(data))
-		if data.Name != e.name || data.Event != e.event {
-			shortened++
-			requireModel(t, *ticket("tickets@example.test", true, id, ""), mail.Rendering{Template: contract.TemplateTicketConfirmed, BookingID: id, Data: data})
-		}
+	for i := range 20000 {
+		e := enteredFor(fmt.Sprintf("%036d", i)) // as long as a UUID
+		data := contract.EventData{Phone: "+15550000000", Name: e.name, Event: e.event, Seats: e.seats, Amount: e.amount, Currency: e.currency}
+		require.Nil(t, data.CheckTicket())
 	}
-	require.Positive(t, shortened)
 }
 
 func TestModelOfOffersAgreesWithTheRenderer(t *testing.T) {

@@ -12,19 +12,9 @@ func smsOf(template, text string, values ...string) *evidence.Email {
 	return &evidence.Email{Headers: map[string]string{"From": smsSender}, Text: text, Template: evidence.SMSTemplate(template), Values: values}
 }
 
-// smsSeats is how many bytes the seats of an SMS may take, each with its separator.
-const smsSeats = 300
-
 func ticketSMS(booking, fallback string) *evidence.Email {
 	e := enteredFor(booking)
 	w := wordingOf(localeShown(e.locale, fallback))
-	size := 0
-	for i, seat := range e.seats {
-		if size += len(shown(seat) + ", "); size > smsSeats {
-			e.seats = append(e.seats[:i:i], "...")
-			break
-		}
-	}
 	lines := []string{"Your booking " + booking + " is confirmed."}
 	if w.language == "vi" {
 		lines[0] = "Đơn đặt vé " + booking + " đã được xác nhận."
@@ -32,7 +22,7 @@ func ticketSMS(booking, fallback string) *evidence.Email {
 	for _, line := range w.details(e) {
 		lines = append(lines, line[0]+": "+line[1])
 	}
-	return smsOf(ticketTemplate, strings.Join(lines, "\n"), enteredFor(booking).values(booking)...)
+	return smsOf(ticketTemplate, strings.Join(lines, "\n"), e.values(booking)...)
 }
 
 // notification returns the email or SMS that the recipient must get. The Vietnamese email has no HTML.

@@ -113,7 +113,7 @@ func (*Monolith) Key(order string, generation int) string {
 func (m *Monolith) Contains(order string) []string { return m.p.Contains(order) }
 
 func (m *Monolith) Confirm(ctx context.Context, order, recipient string) evidence.OpOutcome {
-	return m.p.bookings.post(ctx, "/orders", orderOf(order, recipient)).outcome
+	return m.p.bookings.post(ctx, "/orders", requestOf(order, recipient)).outcome
 }
 
 func (m *Monolith) Cancel(ctx context.Context, order string) evidence.OpOutcome {

@@ -63,7 +63,7 @@ func (m *Monolith) Request(ctx context.Context, o *evidence.Op, way Way) {
 	switch o.Name {
 	case "confirm":
 		path = "/orders"
-		body = orderOf(o.Booking, o.Recipient)
+		body = requestOf(o.Booking, o.Recipient)
 	case "ask":
 		method, path, body = http.MethodGet, "/orders/"+o.Booking, nil
 	}
