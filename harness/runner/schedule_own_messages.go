@@ -40,6 +40,25 @@ func (s *Schedule) DrawOwnMessages(r *rand.Rand) {
 		at := Duration((time.Duration(i) * lasts / notifications).Round(time.Millisecond))
 		s.Notifications[i] = drawNotification(r, i, at, delay(at))
 	}
+	s.nameRequestsAfterBookings()
+}
+
+// nameRequestsAfterBookings gives every third request the id of a booking as its key, and another third the key of that
+// booking's ticket. The customer is the next to book. Neither may take the place of the other, or meet its cancellation.
+func (s *Schedule) nameRequestsAfterBookings() {
+	next := 0
+	for i := range s.Notifications {
+		n := &s.Notifications[i]
+		for next < len(s.Customers) && s.Customers[next].At < n.At {
+			next++
+		}
+		if next == len(s.Customers) {
+			return
+		}
+		id := s.Customers[next].ID
+		n.Key = []string{n.Key, id, "ticket:" + id}[i%3]
+		next++
+	}
 }
 
 // drawNotification takes the kinds in turn, so that each schedule has all of them.

@@ -45,7 +45,7 @@ type sheet struct {
 	*writer
 	separator, quoting string
 	columns            []column
-	status             *statusColumn // its column is the last
+	statuses           []statusColumn // their columns are the last
 }
 
 // addressColumn is the name of the first column.
@@ -135,14 +135,19 @@ func (w *writer) table() list {
 		s.columns = append(s.columns, pick(w.r, fixedColumn("Address", "Main Street 5, rear"), fixedColumn("Orders", "#N/A")))
 		w.warns("not in the emails")
 	}
+	if w.query.Has("address_column") { // it counts for more than the usual name
+		s.columns = append(s.columns, fixedColumn("email", "not-named@readers.test"))
+	}
 	w.r.Shuffle(len(s.columns), func(i, j int) { s.columns[i], s.columns[j] = s.columns[j], s.columns[i] })
-	if sometimes(w.r, 2) {
-		status := pick(w.r, statusColumns()...)
-		s.status = &status
+	for _, i := range w.r.Perm(len(statusColumns()))[:pick(w.r, 0, 1, 2, 2, 3)] {
+		s.statuses = append(s.statuses, statusColumns()[i])
 	}
 	header := s.header()
 	w.rows(func(r reader, wrong bool) {
 		s.row(r, wrong)
+		if len(s.statuses) > 1 && sometimes(w.r, 2) {
+			s.rowWithoutConsent(w.reader())
+		}
 		if sometimes(w.r, 6) {
 			w.write(pick(w.r, "", strings.Repeat(s.separator, len(s.columns)-1), header))
 		}
@@ -163,34 +168,34 @@ func (s *sheet) header() string {
 	for _, c := range s.columns {
 		names = append(names, c.name)
 	}
-	if s.status != nil {
-		names = append(names, s.status.name)
+	for _, status := range s.statuses {
+		names = append(names, status.name)
 	}
 	line := s.join(names)
 	s.write(line)
 	return line
 }
 
+// cells returns the valid row of a reader who has consented, and what it means.
+func (s *sheet) cells(r reader) (cells []string, meant reader) {
+	for _, c := range s.columns {
+		cells = append(cells, c.cell(r, &meant))
+	}
+	for _, status := range s.statuses {
+		cells = append(cells, pick(s.r, status.subscribed...))
+	}
+	return cells, meant
+}
+
 func (s *sheet) row(r reader, wrong bool) {
-	var meant reader
-	cells := make([]string, len(s.columns))
-	for i, c := range s.columns {
-		cells[i] = c.cell(r, &meant)
-	}
-	if s.status != nil {
-		cells = append(cells, pick(s.r, s.status.subscribed...))
-	}
-	last, at := len(cells)-1, slices.IndexFunc(cells, func(cell string) bool { return strings.Contains(cell, "@") })
+	cells, meant := s.cells(r)
+	at := slices.IndexFunc(cells, func(cell string) bool { return strings.Contains(cell, r.address) })
 	switch n := s.r.IntN(4); {
 	case !wrong:
 		s.takes(meant)
-	case n == 0 && s.status != nil && s.status.waiting != "":
-		cells[last] = s.status.waiting
-		s.warns(strconv.Quote(s.status.waiting))
-		s.skips()
-	case n <= 1 && s.status != nil:
-		cells[last] = pick(s.r, s.status.left...)
-		s.skips()
+	case n <= 1 && len(s.statuses) > 0:
+		s.rowWithoutConsent(r)
+		return
 	case n == 2:
 		cells = append(cells, "one too many")
 		s.refuses()
@@ -198,6 +203,20 @@ func (s *sheet) row(r reader, wrong bool) {
 		cells[at] = pick(s.r, s.misspelt(r.address), s.misspelt(r.address), "#N/A", "")
 		s.refuses()
 	}
+	s.write(s.join(cells))
+}
+
+// rowWithoutConsent writes a row in which one status column disagrees with the others.
+func (s *sheet) rowWithoutConsent(r reader) {
+	cells, _ := s.cells(r)
+	i := s.r.IntN(len(s.statuses))
+	status, cell := s.statuses[i], &cells[len(s.columns)+i]
+	*cell = pick(s.r, status.left...)
+	if status.waiting != "" && sometimes(s.r, 2) {
+		*cell = status.waiting
+		s.warns(strconv.Quote(status.waiting))
+	}
+	s.skips()
 	s.write(s.join(cells))
 }
 

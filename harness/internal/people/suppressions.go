@@ -19,7 +19,8 @@ type audience struct {
 // drawAudience writes a table or JSON lines, with a status. Only a row that is known to mean "has left" is valid.
 func drawAudience(w *writer, status statusColumn, json bool) (a audience) {
 	s := w.newSheet()
-	if s.status = &status; json {
+	s.statuses = []statusColumn{status}
+	if json {
 		w.query.Del("address_column")
 	} else {
 		s.header()
