@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"mailproof/fakes/smtp"
@@ -68,7 +69,7 @@ func failoverFaults(env *runner.Env) []faults.Fault {
 func failoverTime(name, title, fault string, limit time.Duration) runner.Scenario {
 	s := runner.Scenario{
 		Name: name, Title: title, Variants: []runner.Variant{runner.AtMostOnce()}, Proves: []string{"M6-01"},
-		Minimums: evidence.Minimums{Confirmed: 7}, Checks: append(runner.EveryEmail(), failsOverInTime),
+		Minimums: evidence.Minimums{Confirmed: 7}, Checks: slices.Concat(runner.EveryEmail(), runner.FailoverChecks(), []string{failsOverInTime}),
 		System: runner.FastSystem(), Load: runner.Load{Baseline: 3, Bookings: 4, PerSecond: 5}, Expect: limit + 20*time.Second, Waits: true,
 		Adjust: func(p *runner.Plan, _ *rand.Rand) {
 			for i := range p.DuringFaults {

@@ -3,6 +3,7 @@ package evidence
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // Harm is what a fault does, and what it may therefore excuse. Checks read these fields, and never
@@ -12,6 +13,8 @@ type Harm struct {
 	Servers []Server `json:"servers,omitempty"`
 	Effect  Effect   `json:"effect,omitempty"`
 	Excuses []Excuse `json:"excuses,omitempty"`
+	// MaxDelay is how long a fault of the mail server may delay an email to a domain that it does not hit. 0: it has no bound.
+	MaxDelay time.Duration `json:"max_delay,omitempty"`
 }
 
 // Breaks reports whether the fault breaks this server.
@@ -95,6 +98,12 @@ func Breaking(effect Effect, servers ...Server) Harm {
 // Excusing returns h with one more excuse.
 func (h Harm) Excusing(e Excuse) Harm {
 	h.Excuses = append(slices.Clone(h.Excuses), e)
+	return h
+}
+
+// DelayingAtMost returns h with a [Harm.MaxDelay].
+func (h Harm) DelayingAtMost(d time.Duration) Harm {
+	h.MaxDelay = d
 	return h
 }
 

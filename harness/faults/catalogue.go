@@ -27,6 +27,7 @@ const (
 	needsSession = NeedsSMTP | NeedsAttempt
 	needsWebhook = NeedsPipeline | NeedsHTTP | NeedsReports | needsRule
 	needsSMS     = NeedsPipeline | NeedsSMS | NeedsAttempt | NeedsDuration
+	needsLimit   = needsSession | NeedsOwnRun
 	needsOutage  = NeedsServers | NeedsDuration
 )
 
@@ -194,7 +195,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "reply-lost", Text: "the mail server stores emails, and closes the connection without a reply",
-		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InSchedules, Needs: needsRule, Group: GroupReplies,
+		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InSchedules, Needs: needsRule | NeedsRecipients, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageStored, script.Drop)),
 	},
 	{
@@ -228,21 +229,21 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "one-domain-stalls", Text: "the mail server is slow for one domain, which has more emails than there are workers",
-		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: BuiltIn, Needs: NeedsPipeline | needsSession | NeedsServers, Make: domainStalls,
+		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: BuiltIn, Needs: NeedsPipeline | needsSession | NeedsServers, Lasts: DomainStall, Make: domainStalls,
 	},
 	{
 		Name: "stalls-at-rcpt", Text: "the mail server never replies to RCPT",
-		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress, Group: GroupOutages,
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress | NeedsRecipients, Group: GroupOutages,
 		Make: ruled(script.On(smtp.StageRcpt, script.Hang)),
 	},
 	{
 		Name: "stalls-at-dot", Text: "the mail server leaves transactions open for 4 s at the final dot, and then drops the emails whose sender has given up",
-		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsRecipients, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageDot, script.HoldUntilReleased).For(4 * time.Second).Discard()),
 	},
 	{
 		Name: "closes-before-dot", Text: "the mail server closes the connection in the middle of emails",
-		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress, Group: GroupReplies,
+		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress | NeedsRecipients, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageBody, script.Drop)),
 	},
 	{
@@ -268,17 +269,17 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "rejected-451", Text: "the mail server replies to the final dot with 451",
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupReplies,
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsRecipients, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageDot, script.Reply).Code(451)),
 	},
 	{
 		Name: "rejected-550", Text: "the mail server replies to RCPT with 550",
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress, Group: GroupReplies,
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsOwnAddress | NeedsRecipients, Group: GroupReplies,
 		Make: ruled(script.On(smtp.StageRcpt, script.Reply).Code(550)),
 	},
 	{
 		Name: "rejected-554", Text: "the mail server replies to the final dot with a 554 that does not say whether the email or the account is the cause",
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule, Group: GroupOutages,
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsSMTP | needsRule | NeedsRecipients, Group: GroupOutages,
 		Make: ruled(script.On(smtp.StageDot, script.Reply).Code(554).Text("transaction failed")),
 	},
 	{
@@ -323,16 +324,61 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InScenarios,
 	},
 
+	// The timers and capacities of the sending side.
+	{
+		Name: PrimaryStalls, Text: "the same as provider-silent, for longer than an email or an attempt may wait for the primary",
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer), Used: InSchedules, Needs: needsLimit | NeedsBackup | NeedsLongDeadline, Group: GroupFailover,
+		Lasts: 13 * time.Second, Make: refusing(providerSilent),
+	},
+	{
+		Name: PrimaryBusy, Text: fmt.Sprintf("the primary takes %s for each email, the lanes have few workers, and a burst of tickets waits past a BACKUP_AFTER of %s", busyReply, backupAfter),
+		Harm: ev.Breaking(ev.Slow, ev.MailServer), Used: InSchedules, Needs: needsLimit | NeedsBackup, Group: GroupBusy,
+		Lasts: 13 * time.Second, Settings: fewWorkers, Make: primaryBusy,
+	},
+	{
+		Name: PrimaryThrottles, Text: "the primary responds to every email with the 454 of a rate limit, for longer than an email may wait for it",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: needsLimit | NeedsBackup | NeedsOwnAddress, Group: GroupBusy,
+		Lasts: 8 * time.Second, Make: ruled(script.On(smtp.StageDot, script.Reply).Code(454).Text("Throttling failure: Maximum sending rate exceeded.")),
+	},
+	{
+		// A ticket has 5 s, and may first wait for a late dial and for a new connection of another lane.
+		Name: ConnectionsScarce, Text: fmt.Sprintf("the mail server grants %d connections for each sender, which has more lanes than that", connectionsPerSender),
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer).DelayingAtMost(7 * time.Second), Used: InSchedules, Needs: needsLimit | NeedsLongDeadline, Group: GroupScarce,
+		Lasts: 13 * time.Second, Check: "delay-is-bounded", Make: refusing(connectionsScarce),
+	},
+	{
+		Name: RateReached, Text: fmt.Sprintf("PROVIDER_RATE is %d, and %d more customers book at once", statedRate, rateBurst),
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsLimit, Group: GroupScarce,
+		Lasts: 3 * time.Second, Settings: lowRate, Check: "stated-rate-is-kept", Make: rateReached,
+	},
+	{
+		Name: QuotaReached, Text: fmt.Sprintf("PROVIDER_DAILY_QUOTA is %d, and the run has more tickets, which must not wait for it", statedQuota),
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsLimit | NeedsPipeline, Group: GroupBlocked,
+		Lasts: 20 * time.Second, Settings: lowQuota, Make: quotaReached,
+	},
+	{
+		// The instance withdraws after about 5 s.
+		Name: InstanceRefused, Text: "the mail server replies to MAIL with 451 for one of two senders, which must leave its emails to the other",
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer).DelayingAtMost(8 * time.Second), Used: InSchedules, Needs: needsLimit, Group: GroupBlocked,
+		Lasts: 11 * time.Second, Check: "delay-is-bounded", Make: refusing(instanceRefused),
+	},
+	{
+		// Its emails may block a lane for 5 s, which count from the first timeout.
+		Name: DomainSilent, Text: "the mail server never replies to RCPT for one domain, which has more emails than a lane has prefetched",
+		Harm: ev.Breaking(ev.Stalled, ev.MailServer).DelayingAtMost(9 * time.Second), Used: InSchedules, Needs: needsLimit, Group: GroupBlocked,
+		Lasts: 12 * time.Second, Settings: smallPrefetch, Check: "delay-is-bounded", Make: domainSilent,
+	},
+
 	// A mail API that fails, and what happens after sending.
 	{
 		Name: "api-fails", Text: "the mail API responds to first attempts with 500, before or after it has stored the email, or closes the connection before",
-		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: needsWebhook, Group: GroupAfterSending,
+		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: needsWebhook | NeedsRecipients, Group: GroupAfterSending,
 		Make: oneOf(script.On(resendapi.StageStored, script.Reply).Code(500).First(1), script.On(resendapi.StageStored, script.Reset).First(1),
 			script.On(resendapi.StageReserved, script.Reply).Code(500).First(1), script.On(resendapi.StageReserved, script.Drop).First(1)),
 	},
 	{
 		Name: "api-rejects", Text: "the mail API rejects emails with 422",
-		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | needsRule, Group: GroupAfterSending,
+		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | needsRule | NeedsRecipients, Group: GroupAfterSending,
 		Make: ruled(script.On(resendapi.StageRequest, script.Reply).Code(422)),
 	},
 	{
@@ -340,7 +386,7 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | NeedsAttempt, Group: GroupList, Make: eachOnce(oddAnswers()...),
 	},
 	{
-		Name: "api-list-fails", Text: "only the API's list can tell what became of two emails, and it responds with 500, {}, half its JSON, and garbage",
+		Name: "api-list-fails", Text: "only the API's list can tell what became of two emails; it has another email to each of their customers, and responds with 500, {}, half its JSON, and garbage",
 		Harm: ev.Breaking(ev.Mixed, ev.MailServer), Used: InSchedules, Needs: NeedsHTTP | NeedsAttempt | NeedsList, Group: GroupList, Make: listFails,
 	},
 	{
@@ -351,7 +397,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "emails-bounce", Text: "emails bounce at once or later, fail, are suppressed, are delayed, or get a complaint",
-		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsWebhook, Group: GroupAfterSending,
+		Harm: ev.Breaking(ev.Input), Used: InSchedules, Needs: needsWebhook | NeedsRecipients, Group: GroupAfterSending,
 		Make: oneOf(lifecycle(resendapi.Bounce, time.Nanosecond), lifecycle(resendapi.Bounce, lateBy), lifecycle(resendapi.Fail, time.Nanosecond),
 			lifecycle(resendapi.Suppress, 0), lifecycle(resendapi.Defer, 0), lifecycle(resendapi.Complain, 0)),
 	},

@@ -87,7 +87,7 @@ func scenarioTable() string {
 }
 
 func inASchedule(k Kind) string {
-	words := map[Needs]string{NeedsPipeline: "pipeline", NeedsSMTP: "SMTP", NeedsHTTP: "API", NeedsDuration: "`lasts`", NeedsShare: "`share`", NeedsOwnAddress: "no shared addresses", NeedsDelay: "`delay`"}
+	words := map[Needs]string{NeedsPipeline: "pipeline", NeedsSMTP: "SMTP", NeedsHTTP: "API", NeedsDuration: "`lasts`", NeedsShare: "`share`", NeedsOwnAddress: "no shared addresses", NeedsDelay: "`delay`", NeedsRecipients: "`aimed_at`", NeedsBackup: "`backup`"}
 	var has []string
 	for _, need := range slices.Sorted(maps.Keys(words)) {
 		if k.Needs&need != 0 {

@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -31,6 +32,8 @@ type Kind struct {
 	Check string
 	// Settings are variables that the system has in such a schedule.
 	Settings map[string]string
+	// Lasts is the length of a fault that must outlast a timer of the system. It replaces [Params.Lasts].
+	Lasts time.Duration
 	// Certain faults always have a witness. Without one, the tested system has failed.
 	Certain bool
 	// Unready says that a process must report that it is not ready meanwhile.
@@ -78,6 +81,14 @@ const (
 	NeedsOwnAddress
 	// NeedsDelay: it uses [Params.Delay].
 	NeedsDelay
+	// NeedsRecipients: it uses [Params.Recipients]. No delay does, because it would be doubled where the share hits too.
+	NeedsRecipients
+	// NeedsBackup: the system has a backup provider.
+	NeedsBackup
+	// NeedsLongDeadline: the send deadline must not end an attempt or a dial before the scheduler does.
+	NeedsLongDeadline
+	// NeedsOwnRun: it fills a capacity of the system, so the search adds no other fault and no full flood.
+	NeedsOwnRun
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -111,6 +122,9 @@ const (
 	GroupRepeats  // what the system has had comes again, which would hide the loss of an event
 	GroupSweeper  // the system has its sweeper, which would hide the loss of a message
 	GroupSilence  // one server after the other is silent until the system has given it up
+	GroupBusy     // the primary works, and is too slow for its emails
+	GroupScarce   // the lanes compete for connections and for a rate
+	GroupBlocked  // emails wait behind one domain, or at one instance
 )
 
 // Params is how strongly a fault is injected. A fault ignores what it has no use for.
@@ -122,6 +136,8 @@ type Params struct {
 	Until func(context.Context) error
 	// Share of the emails that a fault of the mail server affects; 0 means all.
 	Share float64
+	// Recipients are addresses whose emails it affects at their first attempt, beside its Share.
+	Recipients []string
 	// Count of the answers that are lost, 0 for the fault's own number. Of those that fit, one in
 	// Every is lost.
 	Count, Every int
@@ -142,6 +158,7 @@ func (p Params) meanwhile() func(context.Context) error {
 
 // Outage builds the fault under its name and with its harm. Make must not be nil.
 func (k Kind) Outage(site Site, p Params) Outage {
+	p.Lasts = cmp.Or(k.Lasts, p.Lasts)
 	o := k.Make(site, p)
 	o.Title, o.Harm = k.Name, k.Harm
 	if p.Delay > 0 {

@@ -54,7 +54,8 @@ func ruled(b script.Builder) maker {
 		if p.Share > 0 {
 			rule = rule.Chance(p.Share)
 		}
-		return (&MailRules{Server: s.Mail, Rules: []script.Rule{rule.Rule()}}).until(p.meanwhile())
+		o := (&MailRules{Server: s.Mail, Rules: []script.Rule{rule.Rule()}}).until(p.meanwhile())
+		return aimed(o, s.Mail, p, b)
 	}
 }
 

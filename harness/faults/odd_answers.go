@@ -57,17 +57,22 @@ func brokenLists() []script.Builder {
 	return []script.Builder{on(script.Reply).Code(500), on(providers.NoID), on(providers.Truncate), on(script.Garbage)}
 }
 
-// listFails leaves the outcome of two emails to the API's list, one that was sent and one that was not. Each takes seconds there.
+// listFails leaves the outcome of two emails to the API's list, one that was sent and one that was not. Each takes
+// seconds there. The list also has another email to each of the two addresses, which a reader meets first.
 func listFails(s Site, p Params) Outage {
 	to := func(customer string) string { return p.ID + "-" + customer + "@unlisted.test" }
 	unknown := &MailRules{Server: s.Mail, Rules: []script.Rule{
 		script.On(providers.StageWebhook, script.Drop).To(to("*")).ID(p.ID + ".silent").Rule(),
-		script.On(providers.StageStored, script.Drop).To(to("0")).First(1).ID(p.ID + ".sent").Rule(),
-		script.On(providers.StageReserved, script.Reply).Code(500).To(to("1")).First(1).ID(p.ID + ".unsent").Rule(),
+		script.On(providers.StageStored, script.Drop).To(to("sent")).Times(1).ID(p.ID + ".sent").Rule(),
+		script.On(providers.StageReserved, script.Reply).Code(500).To(to("unsent")).Times(1).ID(p.ID + ".unsent").Rule(),
 	}}
 	o := eachOnce(brokenLists()...)(s, p)
 	o.Prepare = unknown.Inject // they stay: another fault may delay these emails
-	o.Inject = beside(o.Inject, func(ctx context.Context) { s.Users.Book(ctx, p.ID, 2, "unlisted.test") })
+	o.Inject = beside(o.Inject, func(ctx context.Context) {
+		for i, customer := range []string{"sent", "unsent", "sent", "unsent"} {
+			s.Users.BookAs(ctx, fmt.Sprint(p.ID, ".", i), to(customer))
+		}
+	})
 	return o
 }
 

@@ -24,7 +24,7 @@ func oneOf(all ...script.Builder) maker {
 		for i, b := range all {
 			rules.Rules = append(rules.Rules, b.ID(fmt.Sprintf("%s.%d", p.ID, i+1)).Chance(cmp.Or(p.Share, 1)/float64(len(all))).Rule())
 		}
-		return Outage{Target: rules.target, Cleanup: rules.Remove, Inject: func(ctx context.Context) (Witness, error) {
+		o := Outage{Target: rules.target, Cleanup: rules.Remove, Inject: func(ctx context.Context) (Witness, error) {
 			err := rules.Inject(ctx)
 			if err == nil {
 				err = cmp.Or(p.meanwhile()(ctx), rules.Remove(ctx))
@@ -40,6 +40,7 @@ func oneOf(all ...script.Builder) maker {
 			}
 			return counted(n, "attempts were affected"), err
 		}}
+		return aimed(o, s.Mail, p, all...)
 	}
 }
 

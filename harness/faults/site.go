@@ -20,6 +20,7 @@ type Site struct {
 	Monolith bool
 	// Sender is a process that sends emails, and Front one that takes bookings.
 	Sender, Front Pausable
+	Senders       int      // how many processes send
 	Vhost         string   // of its queues
 	Brokers       []string // Kafka
 	Topic, Group  string   // the events, and the consumer group that reads them
@@ -59,6 +60,8 @@ type Site struct {
 type Users interface {
 	// Book lets n more customers of a domain book.
 	Book(ctx context.Context, id string, n int, domain string)
+	// BookAs lets one more customer book with this address.
+	BookAs(ctx context.Context, id, address string)
 	// ReplayDead lets two operators replay the DEAD emails at the same time.
 	ReplayDead(ctx context.Context) (Witness, error)
 	// ExpiringCampaign submits more marketing than can be sent before it expires.

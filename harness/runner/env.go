@@ -96,7 +96,7 @@ func (env *Env) Site() faults.Site {
 	}
 	return faults.Site{
 		Mail: env.Mail, Stack: env.Stack, Proxies: env.Proxies, Monolith: env.System.Monolith,
-		Sender: env.Sender(), Front: env.Process("bookingd-1"),
+		Sender: env.Sender(), Front: env.Process("bookingd-1"), Senders: max(1, env.System.MailServices),
 		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env}, CancelLatest: env.cancelLatest,
 		Log: env.log, Webhooks: env.Webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
 		SMS: env.SMS, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe, Cancellers: env.cancellers,

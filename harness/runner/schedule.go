@@ -40,6 +40,8 @@ type Schedule struct {
 	OAuth string `json:"oauth,omitempty"`
 	// Backup gives the system a second SMTP provider. Faults of the mail server hit only the first.
 	Backup bool `json:"backup,omitempty"`
+	// OverLimit is what a connection gets that exceeds the limit of connections-scarce: one of [OverLimitWays], or "" for the first.
+	OverLimit string `json:"over_limit,omitempty"`
 	// WakeUps lets monolithd wake its workers over RabbitMQ.
 	WakeUps bool `json:"wake_ups,omitempty"`
 	// Notifications are what other services ask for meanwhile.
@@ -79,6 +81,8 @@ type Scheduled struct {
 	Lasts Duration `json:"lasts,omitzero"`
 	// Share of the emails that a fault of the mail server affects; 0 means all.
 	Share float64 `json:"share,omitempty"`
+	// AimedAt are addresses whose emails it affects at their first attempt, beside that share.
+	AimedAt []string `json:"aimed_at,omitempty"`
 	// While names an earlier fault of the schedule, the nearest of that name. After then counts from
 	// the moment when that begins. See [Schedule.Nests].
 	While string `json:"while,omitempty"`
@@ -129,6 +133,9 @@ func (f Scheduled) String() string {
 	}
 	if f.Share > 0 {
 		text += fmt.Sprintf(", to %.3g %% of the emails", 100*f.Share)
+	}
+	if len(f.AimedAt) > 0 {
+		text += fmt.Sprintf(", aimed at %d customers", len(f.AimedAt))
 	}
 	return text
 }
@@ -255,7 +262,7 @@ func (s Schedule) problem() error {
 	if s.Backup && (s.HTTP() || s.Needs(faults.NeedsDesk)) {
 		return errors.New("backup needs an SMTP variant, and no fault in which an operator acts: operators see only the primary's emails")
 	}
-	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem(), s.thresholdsProblem(), s.configurationProblem()); err != nil {
+	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem(), s.thresholdsProblem(), s.configurationProblem(), s.overLimitProblem()); err != nil {
 		return err
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
@@ -419,6 +426,7 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		}
 		maps.Copy(system.Env, scheduledKind(f.Name).Settings)
 	}
+	s.withRoomForLimits(&system)
 	scenario.System = system
 	s.AddReconciliation(&scenario)
 	s.withOwnMessages(&scenario)
@@ -443,6 +451,7 @@ func (s Schedule) system() (system System) {
 	system.ServiceTime = 0
 	system.Proxies = s.breaksAServer()
 	system.Backup = s.Backup
+	system.OverLimit = s.OverLimit
 	system.Monolith = s.Monolith
 	system.WakeUps = s.WakeUps
 	system.Login = s.Login

@@ -25,6 +25,9 @@ const (
 // TicketP95Limit is the bound on the tickets' P95.
 const TicketP95Limit = 5 * time.Second
 
+// FailoverChecks names the checks of when an email goes to the backup.
+func FailoverChecks() []string { return []string{"backup-takes-over", "backup-has-a-reason"} }
+
 // checks names everything that must hold in a run of the schedule.
 func (s Schedule) checks() []string {
 	all := EveryEmail()
@@ -47,6 +50,7 @@ func (s Schedule) checks() []string {
 		check := scheduledKind(f.Name).Check
 		addIf(check != "", check)
 	}
+	addIf(s.Needs(faults.NeedsBackup), FailoverChecks()...)
 	addIf(s.asksProvider() && s.HTTP(), BouncesAreReported)
 	addIf(s.asksProvider(), ReportsAreRecorded)
 	addIf(s.needsOwnTemplates(), "delay-is-honoured", "urgent-goes-first", "channels-are-independent")

@@ -46,6 +46,12 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf("the fault %s cannot run with no_sweeper: a command that is interrupted leaves its email to the sweeper", name)
 	case s.NoSweeper && k.Needs&faults.NeedsSweeper != 0:
 		return fmt.Errorf("the fault %s cannot run with no_sweeper: only the sweeper replaces the lost messages", name)
+	case !s.Backup && k.Needs&faults.NeedsBackup != 0:
+		return fmt.Errorf(`the fault %s needs "backup": true`, name)
+	case s.Marketing > 0 && name == faults.QuotaReached:
+		return fmt.Errorf("the fault %s cannot run with marketing, which would wait for a day", name)
+	case len(f.AimedAt) > 0 && k.Needs&faults.NeedsRecipients == 0:
+		return fmt.Errorf("the fault %s takes no aimed_at (%s)", name, faultReference)
 	case !s.OneSender && k.Needs&faults.NeedsOneSender != 0:
 		return fmt.Errorf(`the fault %s needs "one_sender": true, because Kafka moves only the offsets of an empty group`, name)
 	}
@@ -126,7 +132,7 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	}
 	var aiming sync.Mutex // so that no aimed kill ends a send that another fault holds
 	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
-		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Count: 2, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D()}
+		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Recipients: f.AimedAt, Count: 2, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D()}
 		if f.AtTicket && f.Name == FaultReplyLost {
 			return env.atTicket(f.Name, p.ID)
 		}

@@ -43,6 +43,10 @@ func timers() []threshold[time.Duration] {
 		{"amqp.confirm-timeout", "a message without a confirm is published again", "NOTIFYD_CONFIRM_TIMEOUT", s, 3 * s, 30 * s},
 		{"amqp.unacked-grace", "a consumer returns a message that it could not handle", "", 3 * s, 4 * s, 30 * s},
 		{"worker.keep-chunk", "a worker returns the unsent emails of a campaign's chunk", "", s, 3 * s, 30 * s},
+		{"scheduler.failure-memory", "a circuit breaker forgets its failures", "", 3 * s, 4 * s, 2 * time.Minute},
+		{"scheduler.throttles-fail-after", "a provider that only throttles counts as failed", "", 3 * s, 4 * s, 15 * s},
+		{"failover.probe-interval", "an idle backup is probed again", "", s, 3 * s, 15 * time.Minute},
+		{"gate.stall-timeout", "scheduled emails wait for a group that commits nothing, so notifyd connects to Kafka anew", "", 2 * s, 4 * s, 15 * s},
 	}
 }
 
@@ -63,8 +67,13 @@ func batchSizes() []threshold[int] {
 		{"delivery.batch", "claims and outcomes in one statement", "", 2, 8, 64},
 		{"sweeper.batch", "rows that the sweeper handles in a round", "NOTIFYD_SWEEPER_BATCH", 5, 20, 500},
 		{"sweeper.publish-batch", "messages that the sweeper publishes together", "", 1, 4, 50},
+		{"scheduler.remembered-recipients", "failed recipients that the scheduler remembers", "", 6, 12, 10_000},
+		{"gate.readings", "readings of Kafka's end offsets for which scheduled emails wait", "", 4, 8, 1024},
 	}
 }
+
+// alwaysLowered are capacities that only one group fills.
+var alwaysLowered = []string{"scheduler.remembered-recipients", "gate.readings"}
 
 // DrawThresholds lowers every timer, and about three of four batch sizes. The others keep their size, because some
 // defects need a large batch.
@@ -75,7 +84,7 @@ func (s *Schedule) DrawThresholds(r *rand.Rand) {
 		s.Timers[t.name] = Duration(t.draw(r).Round(100 * time.Millisecond))
 	}
 	for _, b := range batchSizes() {
-		if r.IntN(4) > 0 {
+		if r.IntN(4) > 0 || slices.Contains(alwaysLowered, b.name) {
 			s.BatchSizes[b.name] = b.draw(r)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -78,6 +79,10 @@ func TestDrawnThresholdsAreSmallAndSomeBatchesStayLarge(t *testing.T) {
 		}
 	}
 	for _, b := range batchSizes() {
+		if slices.Contains(alwaysLowered, b.name) {
+			require.Equal(t, schedules, small[b.name], b.name)
+			continue
+		}
 		require.InDelta(t, 0.75*schedules, small[b.name], 0.15*schedules, b.name)
 	}
 }

@@ -26,6 +26,11 @@ func (u users) Book(ctx context.Context, id string, n int, domain string) {
 	NewClients(u.Target, evidence.Now, u.Record).Drive(ctx, evidence.Now(), more, nil)
 }
 
+func (u users) BookAs(ctx context.Context, id, address string) {
+	one := []Booking{{ID: DrawUUID(u.Rand(id)), Recipient: address}}
+	NewClients(u.Target, evidence.Now, u.Record).Drive(ctx, evidence.Now(), one, nil)
+}
+
 func (u users) MalformedEvents(id string) (int, func(context.Context, int) error) {
 	topic := u.Target.(TopicTarget)
 	records := MalformedRecords(u.Rand(id), BookingEvent())

@@ -158,7 +158,7 @@ func goldens() []golden {
 		return func(w *world) { f(w.mail("b1")) }
 	}
 	delivered := one(func(m *mail) { m.delivered() })
-	return append(goldensOfTerms(), []golden{
+	return slices.Concat(goldensOfTerms(), goldensOfLimits(), []golden{
 		// well-formed-history
 		{
 			invariant: "well-formed-history", name: "two operations open", mode: hold, verdict: verify.HarnessError, text: "was open",
@@ -1195,7 +1195,7 @@ func goldens() []golden {
 			m.confirmed().claimed("notifyd-1.w1").try(func(a *evidence.Attempt) { a.Reply, a.Breach = "451 4.3.0 later", true }).failed()
 			m.claimed("notifyd-1.w1").try().sent()
 		})},
-	}...)
+	})
 }
 
 // reports changes what the customer of the only booking is told.

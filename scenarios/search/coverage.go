@@ -108,7 +108,7 @@ func meets(fault, state string) bool {
 	if runner.FaultNeeds(fault, faults.NeedsUnknown) {
 		return state == "UNKNOWN"
 	}
-	if runner.FaultNeeds(fault, faults.NeedsDesk|faults.NeedsList) { // it has emails of its own
+	if runner.FaultNeeds(fault, faults.NeedsDesk|faults.NeedsList|faults.NeedsOwnRun) { // it has emails of its own
 		return state == "PENDING"
 	}
 	if state == "FAILED" && runner.FaultNeeds(fault, faults.NeedsHTTP) {

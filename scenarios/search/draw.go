@@ -6,6 +6,7 @@
 package search
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -80,12 +81,12 @@ func (p *Plan) Next() runner.Schedule {
 			s, met = p.draw(t, r)
 		}
 		reconcile(r, &s)
-		if s.Needs(faults.NeedsSweeper) { // behind a full flood, the sweeper's grace is longer than the run
+		if s.Needs(faults.NeedsSweeper | faults.NeedsOwnRun) { // behind a full flood, the sweeper's grace is longer than the run
 			s.Marketing = min(s.Marketing, smallFlood)
 		}
 		mayLogIn := !s.HTTP() && s.Marketing < fullFlood
 		s.Login = mayLogIn && (p.index()%3 == 0 || has(s, faults.GroupOperators))
-		s.Backup = has(s, faults.GroupFailover) && !s.Needs(faults.NeedsDesk)
+		s.Backup = (has(s, faults.GroupFailover) || s.Needs(faults.NeedsBackup)) && !s.Needs(faults.NeedsDesk)
 		s.WakeUps = p.Monolith && p.RabbitMQ && p.index()%3 == 1
 		if s.Needs(faults.NeedsOAuth) || (mayLogIn && p.index()%4 == 2) {
 			s.OAuth = runner.TokenWays()[r.IntN(len(runner.TokenWays()))]
@@ -104,7 +105,8 @@ func (p *Plan) Next() runner.Schedule {
 		if !p.Monolith && (s.NeedsSMS() || p.wantsOwnMessages()) {
 			s.DrawOwnMessages(r)
 		}
-		if !p.Monolith && s.Marketing == 0 && turnsLast(s) > 0 {
+		drawForLimits(r, &s)
+		if !p.Monolith && s.Marketing == 0 && turnsLast(s) > 0 && !s.Needs(faults.NeedsOwnRun) {
 			drawReminders(r, s.Customers)
 		}
 		if !p.Monolith && s.Marketing < fullFlood && (p.drawn < len(groups) || p.drawn%4 != 0) {
@@ -115,6 +117,7 @@ func (p *Plan) Next() runner.Schedule {
 	s.Seed = p.Seed
 	p.drawConfiguration(&s)
 	p.drawLogReader(&s)
+	aimFaults(&s)
 	for _, f := range met {
 		p.Planned.visit(f.fault, f.state)
 	}
@@ -133,10 +136,32 @@ func bookUntil(customers []runner.Booking, end time.Duration) {
 	}
 }
 
+// drawForLimits adds what the faults that fill a capacity need beside customers.
+func drawForLimits(r *rand.Rand, s *runner.Schedule) {
+	// urgentBurst keeps the only urgent worker of a busy primary occupied for twice as long as an urgent email may wait.
+	const urgentBurst = 14
+	for _, f := range s.Faults {
+		switch {
+		case f.Name == faults.ConnectionsScarce:
+			s.OverLimit = runner.OverLimitWays()[r.IntN(len(runner.OverLimitWays()))]
+		case f.Name == faults.QuotaReached:
+			s.Marketing = 0
+		case f.Name == faults.InstanceRefused:
+			s.OneSender = false
+		case f.Name == faults.PrimaryBusy && !s.Monolith:
+			for i := range urgentBurst {
+				key := fmt.Sprint("urgent-", i+1)
+				at := f.After + between(r, 200*time.Millisecond, time.Second)
+				s.Notifications = append(s.Notifications, runner.Notification{Key: key, To: key + "@customers.test", At: at, Urgent: true, Kafka: i%2 == 0})
+			}
+		}
+	}
+}
+
 // wantsOwnMessages is true for all later schedules. Of the first ones, it is true for the
-// kills: the others get them with their faults of SMS, or keep all their faults for tickets.
+// kills, and where the lanes compete: the others get them with their faults of SMS, or keep all their faults for tickets.
 func (p *Plan) wantsOwnMessages() bool {
-	return p.drawn >= len(groups) || groups[p.index()].faults == faults.GroupKills
+	return p.drawn >= len(groups) || slices.Contains([]faults.Group{faults.GroupKills, faults.GroupScarce}, groups[p.index()].faults)
 }
 
 // kind is zero for a name that no schedule can have.
@@ -165,6 +190,9 @@ func (p *Plan) draw(t *rapid.T, r *rand.Rand) (s runner.Schedule, met []field) {
 	}
 	possible := fields(p.Monolith)
 	for range n {
+		if len(possible) == 0 {
+			break
+		}
 		wanted := p.Planned.wanted(possible)
 		f := wanted[r.IntN(len(wanted))]
 		met, variants = append(met, f), f.variants(variants)
@@ -198,7 +226,8 @@ func clash(a, b faults.Kind) bool {
 	floods := func(a, b faults.Kind) bool {
 		return a.Needs&faults.NeedsList != 0 && (b.Breaks(evidence.MailServer) || b.Needs&faults.NeedsReports != 0)
 	}
-	return a.Name == b.Name || stops(a, b) || stops(b, a) || floods(a, b) || floods(b, a)
+	needsOwnRun := (a.Needs|b.Needs)&faults.NeedsOwnRun != 0
+	return a.Name == b.Name || needsOwnRun || stops(a, b) || stops(b, a) || floods(a, b) || floods(b, a)
 }
 
 // variants returns those of all in which the field can be visited.

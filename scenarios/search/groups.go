@@ -62,6 +62,9 @@ var groups = []group{
 	{faults.GroupRepeats, "at-most-once", 0},
 	{faults.GroupSweeper, "at-least-once", 0},
 	{faults.GroupSilence, "at-least-once", 0},
+	{faults.GroupBusy, "at-least-once", 0},
+	{faults.GroupScarce, "at-most-once", smallFlood},
+	{faults.GroupBlocked, "at-least-once", 0},
 	sharedServers,
 }
 
@@ -122,9 +125,13 @@ const queueStopped = "rabbitmq-queue-stopped"
 // keeps a fault from repairing what an earlier one has left: a new leader of a queue, for example, delivers its
 // unacked messages again.
 var firstTurns = map[faults.Group][]string{
-	faults.GroupInTurn:  {"rabbitmq-connections-silent", "rabbitmq-confirms-nothing", "rabbitmq-stalled"}, // after a stall, the system has left every broken connection
-	faults.GroupSilence: {"mail-database-stalled", "kafka-unreachable"},
-	faults.Alone:        {"one-domain-stalls", "rabbitmq-leader-killed"},
+	faults.GroupInTurn:   {"rabbitmq-connections-silent", "rabbitmq-confirms-nothing", "rabbitmq-stalled"}, // after a stall, the system has left every broken connection
+	faults.GroupSilence:  {"mail-database-stalled", "kafka-unreachable"},
+	faults.GroupFailover: {faults.PrimaryStalls}, // a breaker that has tripped would hide the stall
+	faults.GroupBusy:     {faults.PrimaryBusy, "rejected-451"},
+	faults.GroupScarce:   {faults.ConnectionsScarce},
+	faults.GroupBlocked:  {faults.InstanceRefused},
+	faults.Alone:         {"one-domain-stalls", "rabbitmq-leader-killed"},
 }
 
 // names returns the faults of the group that the schedule can have.
@@ -139,7 +146,15 @@ const (
 	pastTimers = 4500 * time.Millisecond
 	// longOutage is so long that a customer cancels in it, and the reminder falls due well after that.
 	longOutage = 13 * time.Second
+	// pastRestart is longer than the outage of a mail server that a sender takes for a restart.
+	pastRestart = 7 * time.Second
+	// pastReturn is longer than emails may go on using the backup after the primary has returned.
+	pastReturn = 7 * time.Second
 )
+
+// withOneSender has the groups in which each end of a process must meet the bridge and the workers, and those whose
+// emails must fill the lanes of one process.
+var withOneSender = []faults.Group{faults.GroupKills, faults.GroupBacklog, faults.GroupBusy, faults.GroupScarce}
 
 // drawGroup switches the sweeper off, because it would hide a lost message.
 func (p *Plan) drawGroup(r *rand.Rand, g group) (s runner.Schedule, met []field) {
@@ -150,7 +165,7 @@ func (p *Plan) drawGroup(r *rand.Rand, g group) (s runner.Schedule, met []field)
 	if g.faults == faults.GroupNested {
 		return p.drawNestedGroup(r, s)
 	}
-	s.OneSender = g.faults == faults.GroupKills || g.faults == faults.GroupBacklog // so that each end meets the bridge and the workers
+	s.OneSender = slices.Contains(withOneSender, g.faults)
 	for _, name := range g.names(s) {
 		drawn, state := g.drawFault(r, s, name)
 		s.Faults = append(s.Faults, drawn...)
@@ -209,6 +224,8 @@ func (g group) drawFault(r *rand.Rand, s runner.Schedule, name string) (all []ru
 		fromStart(11*time.Second, 0) // past the lease
 	case g.faults == faults.GroupLease:
 		f.Lasts = runner.Duration(3 * time.Second)
+	case name == "mail-server-down": // last, because it stops all emails
+		at(6*time.Second, pastRestart)
 	case name == faults.ProviderRequests: // before the throttle, which would hide it
 		at(0, time.Second)
 	case name == faults.ProviderParallel: // before the other limits, and while emails take long enough to overlap
@@ -270,6 +287,16 @@ func drawStoppedQueues(r *rand.Rand, s runner.Schedule, f runner.Scheduled) []ru
 func inTurn(s runner.Schedule, name string) runner.Scheduled {
 	f := runner.Scheduled{Name: name, After: runner.Duration(faultsEnd(s) + time.Second)}
 	switch k := kind(name); {
+	case name == faults.ConnectionsScarce || name == faults.QuotaReached: // they count from the first email
+		f.After = 0
+	case name == faults.PrimaryStalls: // its witness is a pooled connection
+		f.When = "SENT"
+	case name == "rejected-451": // too few in a row to trip a breaker
+		f.Lasts = runner.Duration(2500 * time.Millisecond)
+		f.Share = 0.25
+	case k.Group == faults.GroupFailover && len(s.Faults) > 0:
+		f.After += runner.Duration(pastReturn)
+		f.Lasts = runner.Duration(2 * time.Second)
 	case k.Needs&faults.NeedsDuration == 0:
 	case k.Effect == evidence.Stalled && k.Needs&faults.NeedsServers == 0 && !k.Breaks(evidence.MailServer):
 		f.Lasts = runner.Duration(9 * time.Second)
@@ -284,13 +311,11 @@ func inTurn(s runner.Schedule, name string) runner.Scheduled {
 // faultsEnd is when the last fault that is inside no other is expected to be over.
 func faultsEnd(s runner.Schedule) (end time.Duration) {
 	for _, f := range s.Faults {
-		lasts := f.Lasts.D()
+		lasts := cmp.Or(kind(f.Name).Lasts, f.Lasts.D())
 		switch k := kind(f.Name); {
 		case f.While != "":
 			continue
-		case k.Needs&faults.NeedsServers != 0 && k.Breaks(evidence.MailServer):
-			lasts = faults.DomainStall
-		case k.Needs&faults.NeedsServers != 0:
+		case k.Needs&faults.NeedsServers != 0 && !k.Breaks(evidence.MailServer):
 			lasts += restart
 		case lasts == 0:
 			lasts = 2 * time.Second
@@ -303,7 +328,7 @@ func faultsEnd(s runner.Schedule) (end time.Duration) {
 // turnsLast is how long customers must book, so that each long outage of a schedule meets some. It is 0 without one.
 func turnsLast(s runner.Schedule) time.Duration {
 	long := []faults.Group{faults.GroupInTurn, faults.GroupSilence, faults.GroupQueues, faults.GroupBacklog, faults.Alone}
-	if slices.ContainsFunc(long, func(g faults.Group) bool { return has(s, g) }) {
+	if s.Needs(faults.NeedsOwnRun) || slices.ContainsFunc(long, func(g faults.Group) bool { return has(s, g) }) {
 		return faultsEnd(s)
 	}
 	return 0

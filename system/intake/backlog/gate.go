@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/kafka/kafkaclient"
 	"mailproof/system/platform/retry"
 )
@@ -207,7 +208,7 @@ func (g *Gate) watchStall(ctx context.Context, behind []kafkaclient.Partition) {
 	if stalled >= inspectAfter && !g.stall.inspected {
 		g.stall.inspected = g.findAborted(ctx, behind) == nil
 	}
-	if stalled < time.Duration(g.stall.timeouts+1)*progressTimeout {
+	if stalled < time.Duration(g.stall.timeouts+1)*failpoint.Value("gate.stall-timeout", progressTimeout) {
 		return
 	}
 	g.stall.timeouts++

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/kafka/kafkaclient"
 )
 
@@ -37,7 +38,7 @@ func (rs *readings) add(dueBy time.Time, partitions []kafkaclient.Partition) {
 	if count := len(*rs); count > 0 && !dueBy.After((*rs)[count-1].dueBy) {
 		return
 	}
-	if len(*rs) == maxReadings {
+	if len(*rs) == failpoint.Value("gate.readings", maxReadings) {
 		rs.thinOut()
 	}
 	ends := make(map[int32]int64, len(partitions))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"mailproof/system/mail"
+	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/retry"
 )
 
@@ -43,7 +44,7 @@ func (r *Router) probe(ctx context.Context) time.Duration {
 	if _, rejected := errors.AsType[*mail.SenderRejectedError](err); rejected && f.Stage != mail.StageRcpt {
 		return rejectedEvery
 	}
-	return idleEvery
+	return failpoint.Value("failover.probe-interval", idleEvery)
 }
 
 // noteProbe lets a first deferral change nothing, because it may be greylisting.

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"mailproof/system/platform/failpoint"
 )
 
 const (
@@ -169,7 +171,7 @@ func (h *health) isTrippedFor(e *Entry) bool { return h.breaker.tripped || h.isT
 func (h *health) hasFailed() bool {
 	b := &h.breaker
 	if b.result.isLimit() { // another process may be using the limit
-		return (b.tripped || b.independentFailures >= failuresToTrip) && b.failedAt >= b.since+throttlesFailAfter
+		return (b.tripped || b.independentFailures >= failuresToTrip) && b.failedAt >= b.since+failpoint.Value("scheduler.throttles-fail-after", throttlesFailAfter)
 	}
 	return b.tripped || (b.independentFailures >= failuresToTrip && h.s.reachedOrSetTimer(b.suspectedAt+oneDomainFailsAfter))
 }
@@ -232,8 +234,9 @@ func (h *health) succeed(a *attempt) {
 // age forgets old failures. A tripped breaker keeps its failures for as long as replies are overdue.
 func (h *health) age() {
 	owesReplies := slices.ContainsFunc(h.upstreams, func(u *Upstream) bool { return u.load.active < len(u.attempts) })
+	memory := failpoint.Value("scheduler.failure-memory", failureMemory)
 	isOver := func(_ string, b *breaker) bool {
-		return h.s.now >= max(b.failedAt, b.succeededAt)+failureMemory && !(b.tripped && owesReplies)
+		return h.s.now >= max(b.failedAt, b.succeededAt)+memory && !(b.tripped && owesReplies)
 	}
 	if isOver("", &h.breaker) {
 		h.breaker.forgetFailures()

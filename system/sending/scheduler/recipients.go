@@ -1,6 +1,10 @@
 package scheduler
 
-import "time"
+import (
+	"time"
+
+	"mailproof/system/platform/failpoint"
+)
 
 const (
 	// After strikesToLeave throttles of one email while other emails are accepted, the email may try another provider.
@@ -24,7 +28,7 @@ type history struct {
 // remember notes that an entry has failed. The failure is independent if it is the recipient's first, and the breaker
 // of the recipient's domain has not tripped.
 func (h *health) remember(e *Entry, isRefusal bool) (isIndependent bool) {
-	if len(h.recipients) >= maxRemembered {
+	if len(h.recipients) >= failpoint.Value("scheduler.remembered-recipients", maxRemembered) {
 		clear(h.recipients)
 	}
 	r := h.recipients[e.Recipient]

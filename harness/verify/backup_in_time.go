@@ -1,0 +1,208 @@
+package verify
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+// The promises of docs/system/pauses.md.
+const (
+	// stallLimit is how long an email waits for a primary that accepts nothing.
+	stallLimit = 5 * time.Second
+	// urgentTurn and defaultTurn are how long an email waits for a primary that goes on accepting.
+	urgentTurn, defaultTurn = 5 * time.Second, 5 * time.Minute
+	// silenceLimit is how long an attempt waits for a silent primary before its final dot.
+	silenceLimit = 10 * time.Second
+	// probeLimit is how long after a repair the next probe comes.
+	probeLimit = 4 * time.Second
+)
+
+const (
+	// reactionTime is added to each promise, for a dial, a claim and the way through the queue.
+	reactionTime = 2 * time.Second
+	// timePerEmail is added for each email that the provider took meanwhile, because a backlog does not leave at once.
+	timePerEmail = 20 * time.Millisecond
+)
+
+var backupTakesOver = rule{
+	name:      "backup-takes-over",
+	statement: "An email goes to the backup at once after the primary has deferred it, and after 5 s in which the primary has accepted nothing. At a busy primary it waits for BACKUP_AFTER, or 5 s if it is urgent. An attempt at a silent primary ends after 10 s. Each limit gets 2 s more, and 20 ms for each email that the backup took meanwhile.",
+	needs:     needsWAL,
+	rare:      true,
+	namedOnly: true,
+	check: func(e *Evidence, r *report) {
+		atPrimary, atBackup := e.acceptances(false), e.acceptances(true)
+		e.mails(func(m *Mail) {
+			taken := m.firstTaken()
+			if !m.isDueAtOnce() || taken == nil {
+				return
+			}
+			due := m.Transitions[0].At
+			if e.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
+				return
+			}
+			r.looked(1)
+			limit := e.leaveLimit(m, taken, atPrimary)
+			if late := time.Duration(taken.From - limit.at); late > allowance(atBackup, limit.at, taken.From) {
+				r.missed(e, limit.at, taken.From, m.Key, "it reached a provider after %s, which is %s after %s",
+					time.Duration(taken.From-due).Round(time.Millisecond), late.Round(time.Millisecond), limit.event)
+			}
+		})
+	},
+}
+
+// leaveLimit is when an email may no longer wait for the primary.
+type leaveLimit struct {
+	at    int64
+	event string // what had happened by then
+}
+
+// leaveLimit returns the earliest limit, unless an attempt was still waiting for a silent primary then.
+func (e *Evidence) leaveLimit(m *Mail, taken *evidence.Attempt, atPrimary []int64) leaveLimit {
+	due := m.Transitions[0].At
+	turn := e.turnAtPrimary(m)
+	limit := leaveLimit{due + int64(turn), "it had waited " + turn.String() + " for its turn at the primary"}
+	if at := endOfLull(atPrimary, due, stallLimit); at < limit.at {
+		limit = leaveLimit{at, "the primary had accepted nothing for " + stallLimit.String()}
+	}
+	for _, a := range m.Attempts {
+		isDeferral := refused(a) && !aboutSender(a) && !failedPermanently(a)
+		if isDeferral && a.To < limit.at {
+			limit = leaveLimit{a.To, "the primary had deferred it"}
+		}
+	}
+	for _, c := range e.claims(m) {
+		abortAt := min(c.end, c.At+int64(silenceLimit))
+		hung := min(c.end, taken.From)-c.At > slowAttempt
+		if hung && c.At < limit.at+int64(reactionTime) && abortAt > limit.at {
+			limit = leaveLimit{abortAt, "its attempt at the primary had to end"}
+		}
+	}
+	return limit
+}
+
+// turnAtPrimary takes BACKUP_AFTER from the variables that the harness gave the services.
+func (e *Evidence) turnAtPrimary(m *Mail) time.Duration {
+	if m.terms.Urgent {
+		return urgentTurn
+	}
+	if turn, err := time.ParseDuration(e.setting("BACKUP_AFTER")); err == nil {
+		return turn
+	}
+	return defaultTurn
+}
+
+// setting returns a variable of the sending service, or "" if it has its default.
+func (e *Evidence) setting(name string) string {
+	prefix := "NOTIFYD_"
+	if e.Meta.Params[evidence.ParamSystem] == Monolith {
+		prefix = "MONOLITHD_"
+	}
+	if e.Final == nil {
+		return ""
+	}
+	for _, s := range e.Final.Settings {
+		if s.Name == prefix+name {
+			return s.Value
+		}
+	}
+	return ""
+}
+
+// isDueAtOnce reports an email, other than marketing, that is due when its row is stored.
+func (m *Mail) isDueAtOnce() bool {
+	return m.Campaign == "" && !m.SMS() && m.SendAfter.IsZero() && len(m.Transitions) > 0 && !m.wasReplayed()
+}
+
+// firstTaken returns the first attempt that named the email and was not refused for now, or nil.
+func (m *Mail) firstTaken() *evidence.Attempt {
+	var first *evidence.Attempt
+	for _, a := range m.Attempts {
+		isTaken := !refused(a) || failedPermanently(a)
+		if isTaken && (first == nil || a.From < first.From) {
+			first = a
+		}
+	}
+	return first
+}
+
+// acceptances returns when the primary or the backup accepted each email that is no marketing, in order.
+func (e *Evidence) acceptances(byBackup bool) (times []int64) {
+	for i := range e.Attempts {
+		a := &e.Attempts[i]
+		if accepted(a) && a.Backup == byBackup && !isSMS(a) && !strings.HasPrefix(a.Key, campaignName("")) {
+			times = append(times, a.To)
+		}
+	}
+	slices.Sort(times)
+	return times
+}
+
+// endOfLull returns when, from a time on, none of the sorted times has come for so long.
+func endOfLull(times []int64, from int64, lull time.Duration) int64 {
+	first, _ := slices.BinarySearch(times, from)
+	for _, at := range times[first:] {
+		if at-from > int64(lull) {
+			break
+		}
+		from = at
+	}
+	return from + int64(lull)
+}
+
+// allowance is by how much an email may miss a limit at from, if a provider took other emails at these sorted times.
+func allowance(times []int64, from, to int64) time.Duration {
+	first, _ := slices.BinarySearch(times, from)
+	last, _ := slices.BinarySearch(times, to)
+	return reactionTime + time.Duration(max(0, last-first))*timePerEmail
+}
+
+var backupHasAReason = rule{
+	name:      "backup-has-a-reason",
+	statement: "An email goes to the backup only after it has waited for its turn, or after a fault of the primary. Once a primary that was down or silent works again, new emails return to it within 4 s, and 2 s more. After rejections or lost replies that may take 35 s.",
+	needs:     needsWAL,
+	rare:      true,
+	namedOnly: true,
+	check: func(e *Evidence, r *report) {
+		var unanswered spans
+		for i := range e.Attempts {
+			if a := &e.Attempts[i]; a.DotAt > 0 && !isSMS(a) && (!answered(a) || a.To-a.From > int64(reactionTime)) {
+				unanswered = append(unanswered, span{from: a.From, to: a.To + maxAvoidance})
+			}
+		}
+		e.mails(func(m *Mail) {
+			taken := m.firstTaken()
+			if !m.isDueAtOnce() || taken == nil || !taken.Backup {
+				return
+			}
+			r.looked(1)
+			due := m.Transitions[0].At
+			waited := time.Duration(taken.From - due)
+			// The row's age counts from the beginning of its transaction, which follows the first request.
+			hadItsTurn := time.Duration(taken.From-e.Lifetime(m.Key).From) >= e.turnAtPrimary(m)
+			followsLostReply := slices.ContainsFunc(unanswered, func(s span) bool { return s.from <= taken.From && s.to >= due })
+			if hadItsTurn || followsLostReply || e.mayAvoidPrimary(due, taken.From) || e.brokenBetween(m, due, taken.From) {
+				return
+			}
+			r.slowed(e, between(due, taken.From), m.Key, "it went to the backup after %s, although the primary worked, and its turn there lasts %s",
+				waited.Round(time.Millisecond), e.turnAtPrimary(m))
+		})
+	},
+}
+
+// mayAvoidPrimary reports a fault of the primary in [from, to], or so shortly before that no probe need have followed.
+func (e *Evidence) mayAvoidPrimary(from, to int64) bool {
+	return e.faultOf(serverMail, func(f *evidence.Fault) bool {
+		switch f.Effect {
+		case evidence.Slow:
+			return false
+		case evidence.Down, evidence.Stalled:
+			return overlaps(from-int64(probeLimit+reactionTime), to)(f)
+		default:
+			return overlaps(from-maxAvoidance, to)(f)
+		}
+	}) != nil
+}

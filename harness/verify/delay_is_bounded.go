@@ -1,0 +1,65 @@
+package verify
+
+import (
+	"fmt"
+	"time"
+)
+
+// delayIsBounded covers what on-time excuses: the time of a fault of the mail server.
+var delayIsBounded = rule{
+	name:      "delay-is-bounded",
+	statement: "Scarce connections, a silent domain and an instance that cannot send delay other emails only for the time that the fault states. From the fault on, at most two emails that are no marketing reach the mail server later than that after their row was stored.",
+	needs:     needsWAL,
+	rare:      true,
+	namedOnly: true,
+	check: func(e *Evidence, r *report) {
+		hitDomains := map[string]bool{}
+		for i := range e.Attempts {
+			if a := &e.Attempts[i]; a.Fault != "" && a.Recipient != "" {
+				hitDomains[domain(a.Recipient)] = true
+			}
+		}
+		var late []wait
+		var bound string
+		e.mails(func(m *Mail) {
+			taken := m.firstTaken()
+			if !m.isDueAtOnce() || taken == nil || hitDomains[domain(taken.Recipient)] {
+				return
+			}
+			due := m.Transitions[0].At
+			limit, cause := e.delayBound(taken.From)
+			if limit == 0 || e.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
+				return
+			}
+			r.looked(1)
+			if waited := time.Duration(taken.From - due); waited > limit {
+				late = append(late, wait{m.Key, waited, taken.From})
+				bound = fmt.Sprintf("%s may delay it by %s", cause, limit)
+			}
+		})
+		if len(late) >= minLateUntouched {
+			w := late[len(late)-1]
+			r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d emails were late; this one reached the mail server after %s, and %s",
+				len(late), w.lasted.Round(time.Millisecond), bound)
+		}
+	},
+}
+
+// delayBound returns the longest [evidence.Harm.MaxDelay] of the mail server's faults that had begun by a time, and its fault.
+// It returns 0 if there was none, or if one of them has no bound.
+func (e *Evidence) delayBound(until int64) (limit time.Duration, cause string) {
+	for i := range e.Faults {
+		f := &e.Faults[i]
+		if !mayHaveActed(f) || !f.Breaks(serverMail) || f.Start > until {
+			continue
+		}
+		if f.MaxDelay == 0 {
+			return 0, ""
+		}
+		if f.MaxDelay > limit {
+			limit = f.MaxDelay
+			cause = f.Name
+		}
+	}
+	return limit, cause
+}
