@@ -87,8 +87,12 @@ func (e *Evidence) claims(m *Mail) []claim {
 func ownClaim(all []claim, a *evidence.Attempt) *claim {
 	var own *claim
 	longest := int64(math.MinInt64)
+	end := a.To
+	if refused(a) && a.DotAt > 0 { // the server notes the end after its reply, when the email may have been claimed again
+		end = a.DotAt
+	}
 	for i := range all {
-		if both := min(all[i].end, a.To) - max(all[i].At, a.From); both > longest {
+		if both := min(all[i].end, end) - max(all[i].At, a.From); both > longest {
 			own, longest = &all[i], both
 		}
 	}

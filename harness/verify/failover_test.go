@@ -64,3 +64,13 @@ func TestTheChecksSpanBothProviders(t *testing.T) {
 		require.Equal(t, c.want, res.Verdict, "%s: %s", name, explain(res))
 	}
 }
+
+func TestARefusalThatIsNotedLateBelongsToItsOwnClaim(t *testing.T) {
+	t.Parallel()
+	notedLate := func(a *evidence.Attempt) { a.To += int64(20 * time.Millisecond) }
+	w := newWorld("at-least-once", "plain")
+	w.meta.Invariants = []string{"failures-have-a-cause"}
+	m := w.mail("b1").confirmed().claimed(worker).try(refuseAfterDot("451 4.3.0 later"), notedLate).spared(0)
+	m.claimed(worker).after(20 * time.Millisecond).try(viaBackup).sent()
+	requirePass(t, w.rest().evaluate())
+}
