@@ -6,7 +6,6 @@
 package search
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -136,32 +135,10 @@ func bookUntil(customers []runner.Booking, end time.Duration) {
 	}
 }
 
-// drawForLimits adds what the faults that fill a capacity need beside customers.
-func drawForLimits(r *rand.Rand, s *runner.Schedule) {
-	// urgentBurst keeps the only urgent worker of a busy primary occupied for twice as long as an urgent email may wait.
-	const urgentBurst = 14
-	for _, f := range s.Faults {
-		switch {
-		case f.Name == faults.ConnectionsScarce:
-			s.OverLimit = runner.OverLimitWays()[r.IntN(len(runner.OverLimitWays()))]
-		case f.Name == faults.QuotaReached:
-			s.Marketing = 0
-		case f.Name == faults.InstanceRefused:
-			s.OneSender = false
-		case f.Name == faults.PrimaryBusy && !s.Monolith:
-			for i := range urgentBurst {
-				key := fmt.Sprint("urgent-", i+1)
-				at := f.After + between(r, 200*time.Millisecond, time.Second)
-				s.Notifications = append(s.Notifications, runner.Notification{Key: key, To: key + "@customers.test", At: at, Urgent: true, Kafka: i%2 == 0})
-			}
-		}
-	}
-}
-
 // wantsOwnMessages is true for all later schedules. Of the first ones, it is true for the
-// kills, and where the lanes compete: the others get them with their faults of SMS, or keep all their faults for tickets.
+// kills: the others get them with their faults of SMS, or keep all their faults for tickets.
 func (p *Plan) wantsOwnMessages() bool {
-	return p.drawn >= len(groups) || slices.Contains([]faults.Group{faults.GroupKills, faults.GroupScarce}, groups[p.index()].faults)
+	return p.drawn >= len(groups) || groups[p.index()].faults == faults.GroupKills
 }
 
 // kind is zero for a name that no schedule can have.
