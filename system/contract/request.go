@@ -27,6 +27,7 @@ type Request struct {
 	ExpiresAt   *time.Time   `json:"expires_at,omitempty"`
 	Attachments []Attachment `json:"attachments,omitempty"`
 	// BookingID ties it to a booking: the cancellation of that Generation, 1 by default, stops it.
+	// A reopened booking has no default.
 	BookingID  string `json:"booking_id,omitempty"`
 	Generation int    `json:"generation,omitempty"`
 	// Name is the recipient's, for the header To. ReplyTo is one address, with or without a name.

@@ -222,7 +222,7 @@ var storedWithoutIDsAndTimes = []string{
 func (s bridged) reset(t require.TestingT) {
 	s.logged.Reset()
 	_, err := s.pool.Exec(s.ctx, `DELETE FROM notifications; DELETE FROM outbox; DELETE FROM notification_requests;
-TRUNCATE cancelled_bookings; DELETE FROM cancellation_holds; DELETE FROM alerts; DELETE FROM parked_events`)
+TRUNCATE cancelled_bookings, reopened_bookings; DELETE FROM cancellation_holds; DELETE FROM alerts; DELETE FROM parked_events`)
 	require.NoError(t, err)
 }
 

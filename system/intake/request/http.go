@@ -134,7 +134,7 @@ func (s *Service) servePost(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil:
 		s.fail(w, err)
-	case got.isNew:
+	case got.isNew && got.Status != delivery.Cancelled:
 		w.Header().Set("Location", "/notifications/"+asked.Key)
 		httpserver.JSON(w, http.StatusCreated, got)
 	default:

@@ -74,7 +74,7 @@ func New(cfg Config) *Service {
 // Refusal is the error for a request that would be refused again.
 type Refusal struct {
 	Reason   string
-	Conflict bool // its key was used for another request
+	Conflict bool // its key was used for another request, or it lacks the generation of a reopened booking
 }
 
 func (r *Refusal) Error() string { return r.Reason }
@@ -112,6 +112,9 @@ func (s *Service) ApplyEach(ctx context.Context, events []contract.RequestEvent,
 		batch[i].Scheduled = scheduled(e)
 		batch[i].Unfit = s.check(e.Notification)
 	}
+	if err := s.markReopened(ctx, batch); err != nil {
+		return nil, err
+	}
 	results, err := s.intake.Apply(ctx, batch, now)
 	if err != nil {
 		return nil, err
@@ -140,7 +143,8 @@ func stale(e contract.RequestEvent, now time.Time, staleAfter time.Duration) boo
 func refusalOf(e Event, result Result) error {
 	switch result.Outcome {
 	case outcomeInvalid:
-		return &Refusal{Reason: logging.Plain(e.Unfit.Error(), 1000)}
+		_, isReopened := errors.AsType[*reopenedError](e.Unfit)
+		return &Refusal{Reason: logging.Plain(e.Unfit.Error(), 1000), Conflict: isReopened}
 	case outcomeConflict:
 		return &Refusal{Reason: fmt.Sprintf("key %q was used for another request: repeat that one exactly, or use a new key", e.Request.Key), Conflict: true}
 	default:
@@ -158,12 +162,15 @@ func (s *Service) ask(ctx context.Context, r contract.Request) (delivery.Request
 	if unfit == nil {
 		unfit = r.CheckExpiry(now)
 	}
-	event := Event{Request: r, Unfit: unfit}
-	results, err := s.intake.Apply(ctx, []Event{event}, now)
+	batch := []Event{{Request: r, Unfit: unfit}}
+	if err := s.markReopened(ctx, batch); err != nil {
+		return delivery.Requested{}, err
+	}
+	results, err := s.intake.Apply(ctx, batch, now)
 	if err != nil {
 		return delivery.Requested{}, err
 	}
-	return results[0].State, refusalOf(event, results[0])
+	return results[0].State, refusalOf(batch[0], results[0])
 }
 
 // check returns why this process could not send a valid request.
