@@ -154,6 +154,7 @@ func (s *Store) cancelKeys(ctx context.Context, all []CancelRequest) ([]Cancelli
 	var ids []uuid.UUID
 	var keys, bookings, types, channels, recipients []string
 	var generations []int
+	var erasureKeys []*string
 	unchanged := make(map[string]int, len(all))
 	for i, c := range all {
 		ids = append(ids, uuid.NewV7())
@@ -163,9 +164,10 @@ func (s *Store) cancelKeys(ctx context.Context, all []CancelRequest) ([]Cancelli
 		channels = append(channels, string(cmp.Or(c.Channel, contract.Email)))
 		recipients = append(recipients, c.Recipient)
 		generations = append(generations, c.Generation)
+		erasureKeys = append(erasureKeys, erasureKey(c.Recipient))
 		unchanged[c.DedupeKey] = i
 	}
-	changed, err := s.rows(ctx, sqlCancel, binary(ids), keys, bookings, types, channels, recipients, generations, s.cfg.MaxAttempts)
+	changed, err := s.rows(ctx, sqlCancel, binary(ids), keys, bookings, types, channels, recipients, generations, s.cfg.MaxAttempts, erasureKeys)
 	if err != nil {
 		return nil, err
 	}

@@ -33,6 +33,7 @@
 //	cancel_campaign  campaign stopped, or address suppressed              as cancel
 //	                 refused claim, cancellation stored                   as cancel
 //	insert_suppressed  absent, suppressed                                 as cancel
+//	insert           absent, its recipient erased since its event         as cancel
 //	erase_cancel     the rows of one person                               as cancel; erase then empties them
 //	expire           W past expires_at                                    EXPIRED (UNKNOWN with unsettled > 0)
 //	give_up          W, a channel that has no sender                      *end*

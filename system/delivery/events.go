@@ -87,8 +87,8 @@ func statementsWithEvent(topic string) map[string]string {
 	}
 	extended[sqlReplay] = withEvent(sqlReplay, movedByReplay, topic, "*")
 	extended[sqlSendAgain] = withEvent(sqlSendAgain, movedByReplay+` WHERE n.booking_id <> ''`, topic, "*")
-	// An insert returns only the ids.
-	extended[sqlInsert] = withEvent(strings.Replace(sqlInsert, "RETURNING n.id", "RETURNING "+columns, 1), movedAtAnEnd, topic, "id")
+	// An insert returns only the ids and the states.
+	extended[sqlInsert] = withEvent(strings.Replace(sqlInsert, "RETURNING n.id, n.status", "RETURNING "+columns, 1), movedAtAnEnd, topic, "id, status")
 	return extended
 }
 

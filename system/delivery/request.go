@@ -70,6 +70,8 @@ type NewRequest struct {
 	Expired bool
 	// Scheduled is set if its send_after was ahead when it was made. Only a time that has passed since needs it.
 	Scheduled bool
+	// OccurredAt is [NewRow.OccurredAt].
+	OccurredAt time.Time
 }
 
 // RequestResult is what became of a [NewRequest].
@@ -152,7 +154,9 @@ func (s *Store) storeRequests(ctx context.Context, all []NewRequest, now time.Ti
 		state.New = key.New
 		results[i].State = state
 		if r := all[i].Request; !state.Deleted {
-			late.add(state.Row, NewRow{Type: r.Type(), Channel: r.Type().Channel(), Recipient: address.Trim(r.To), Stale: all[i].Expired})
+			late.add(state.Row, NewRow{
+				Type: r.Type(), Channel: r.Type().Channel(), Recipient: address.Trim(r.To), Stale: all[i].Expired, OccurredAt: all[i].OccurredAt,
+			})
 		}
 	}
 	return results, s.noteLateRequests(ctx, late)
@@ -174,7 +178,7 @@ func (s *Store) insertRequests(ctx context.Context, all []NewRequest, now time.T
 			DedupeKey: key, EventID: key, BookingID: r.BookingID, Generation: max(r.Generation, 1),
 			Type: r.Type(), Channel: r.Type().Channel(), Recipient: address.Trim(r.To), Payload: payload,
 			SendAfter: later(&now, r.SendAfter), ExpiresAt: r.ExpiresAt, Stale: one.Expired,
-			Scheduled: one.Scheduled || isAhead,
+			Scheduled: one.Scheduled || isAhead, OccurredAt: one.OccurredAt,
 		}
 	}
 	made, err := s.insertUnlessCancelled(ctx, rows)
@@ -183,10 +187,11 @@ func (s *Store) insertRequests(ctx context.Context, all []NewRequest, now time.T
 	}
 	var inserted []contract.Request
 	for i, row := range made {
-		if row.New {
-			inserted = append(inserted, all[i].Request)
-		} else {
+		switch {
+		case !row.New:
 			occupied = append(occupied, rows[i].DedupeKey)
+		case row.Status != Cancelled: // nobody will need the attachments, and their recipient may be erased
+			inserted = append(inserted, all[i].Request)
 		}
 	}
 	if len(occupied) > 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 	"uuid"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -137,17 +138,23 @@ func TestRowsOfABookingThatWasCancelledFirst(t *testing.T) {
 	require.Equal(t, contract.EmailCancelled, events[len(events)-1].EventType)
 }
 
-// Rows that an earlier release left keep their meaning.
-func TestMigrationToRequests(t *testing.T) {
-	t.Parallel()
+func migratedBefore(t *testing.T, migration string) *pgxpool.Pool {
+	t.Helper()
 	pool, old, files := connect(t, servers.EmptyDatabase(t)), migrations.Schema(), fstest.MapFS{}
 	for _, name := range must(fs.Glob(old.Files, "*"))(t) {
-		if name < "00011" {
+		if name < migration {
 			files[name] = &fstest.MapFile{Data: must(fs.ReadFile(old.Files, name))(t)}
 		}
 	}
 	old.Files = files
 	require.NoError(t, migrate.Up(t.Context(), pool, old))
+	return pool
+}
+
+// Rows that an earlier release left keep their meaning.
+func TestMigrationToRequests(t *testing.T) {
+	t.Parallel()
+	pool := migratedBefore(t, "00011")
 	b, taken, sms := bench{t, pool, New(pool, testConfig(AtLeastOnce))}, ticket("b2"), ticket("b3")
 	taken.DedupeKey, sms.Channel = contract.RequestKey("i-1"), contract.SMS
 	for _, r := range []NewRow{ticket("b1"), taken, sms} {
@@ -160,6 +167,22 @@ VALUES (gen_random_uuid(), $1, $2, $3, $4, $5, $6, '{}', 'PENDING', 1, 4)`, r.De
 	require.Equal(t, Dead, b.refusedClaim(must(b.ByKey(t.Context(), sms.DedupeKey))(t).ID).Status, "the tickets' lane sends no SMS")
 	b.requireTaken(invoice("i-1"))
 	require.True(t, b.request(invoice("i-2")).New)
+}
+
+func TestMigrationKeepsEarlierErasures(t *testing.T) {
+	t.Parallel()
+	pool := migratedBefore(t, "00045")
+	b := bench{t, pool, New(pool, testConfig(AtLeastOnce))}
+	must(b.Suppress(t.Context(), ReasonErased, "anna@example.test"))(t)
+	must(b.Suppress(t.Context(), ReasonUnsubscribed, "ben@example.test"))(t)
+	require.NoError(t, migrations.Up(t.Context(), pool))
+
+	for name, want := range map[string]Status{"anna": Cancelled, "ben": Pending} {
+		row := ticket(name)
+		row.Recipient = name + "@example.test"
+		row.OccurredAt = time.Now().Add(-time.Hour)
+		require.Equal(t, want, must(b.Insert(t.Context(), []NewRow{row}))(t)[0].Status, name)
+	}
 }
 
 // runRequests is part of TestNoStatementScansTheTable.

@@ -28,6 +28,7 @@ const sqlNoteLateRequest = `-- note_late_request
 UPDATE notifications n SET late_request = ($2::text[])` + ofRow + `,
   type = ($5::text[])` + ofRow + `, channel = ($6::text[])` + ofRow + `,
   recipient = CASE
+    WHEN erased_after(($7::text[])` + ofRow + `, '-infinity') THEN n.recipient
     WHEN (SELECT x.address = '' FROM suppressions x WHERE x.address_hash = ($4::text[])` + ofRow + `) THEN n.recipient
     ELSE ($3::text[])` + ofRow + ` END
 WHERE n.id = ANY(ARRAY(
@@ -39,6 +40,7 @@ type lateRequests struct {
 	ids                       []uuid.UUID
 	kinds, recipients, hashes []string
 	types, channels           []string
+	erasureKeys               []*string
 }
 
 // add ignores a row that is not the tombstone of a cancellation, or that has had its request.
@@ -56,6 +58,7 @@ func (l *lateRequests) add(found Row, request NewRow) {
 	l.recipients = append(l.recipients, request.Recipient)
 	l.types = append(l.types, string(request.Type))
 	l.channels = append(l.channels, string(request.Channel))
+	l.erasureKeys = append(l.erasureKeys, request.erasureKey())
 	l.hashes = append(l.hashes, address.Hash(address.Canonical(request.Recipient)))
 }
 
@@ -63,7 +66,7 @@ func (s *Store) noteLateRequests(ctx context.Context, l lateRequests) error {
 	if len(l.ids) == 0 {
 		return nil
 	}
-	if _, err := s.db.Exec(ctx, sqlNoteLateRequest, binary(l.ids), l.kinds, l.recipients, l.hashes, l.types, l.channels); err != nil {
+	if _, err := s.db.Exec(ctx, sqlNoteLateRequest, binary(l.ids), l.kinds, l.recipients, l.hashes, l.types, l.channels, l.erasureKeys); err != nil {
 		return fmt.Errorf("note the requests of %d tombstones: %w", len(l.ids), err)
 	}
 	return nil

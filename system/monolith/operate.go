@@ -36,7 +36,7 @@ func (s *Service) checkTables(ctx context.Context) error {
 	defer cancel()
 	var ok bool
 	err := s.pool.QueryRow(ctx, `SELECT to_regclass('orders') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL
-		AND to_regclass('failed_attempts') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL
+		AND to_regclass('failed_attempts') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL AND to_regclass('erasures') IS NOT NULL
 		AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'late_request')`).Scan(&ok)
 	if err == nil && !ok {
 		return errNoTables

@@ -17,7 +17,8 @@ var ErrNoMonolithd = errors.New("monolithd's tables are not ready in this databa
 // schemasSQL lists the schemas in which a monolithd has its tables. The first is the one on the search path, if any is.
 const schemasSQL = `-- monolithd_schemas
 SELECT c.relnamespace::regnamespace::text, pg_table_is_visible(c.oid),
-  EXISTS (SELECT FROM pg_class i WHERE i.relname = 'notifications_unchecked' AND i.relnamespace = c.relnamespace),
+  EXISTS (SELECT FROM pg_class i WHERE i.relname = 'notifications_unchecked' AND i.relnamespace = c.relnamespace)
+    AND EXISTS (SELECT FROM pg_class e WHERE e.relname = 'erasures' AND e.relnamespace = c.relnamespace),
   has_schema_privilege(c.relnamespace, 'USAGE'), current_setting('search_path')
 FROM pg_class c WHERE c.relname = 'goose_orders' ORDER BY 2 DESC, 1`
 

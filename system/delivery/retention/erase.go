@@ -43,13 +43,16 @@ const erasePage = 5000
 
 // Erase removes one person's data from the database of notifyd or monolithd.
 //
-// What stays is what stops a further message: the key and the state of each row, and the
-// hash of the address as a suppression. A table that gets personal data must be added here.
+// What stays is what stops a further message: the key and the state of each row, the hash of the address as a
+// suppression, and the time of the erasure. A table that gets personal data must be added here.
 //
 // It may be repeated. It reads outside the transaction that writes, so it locks only the person's rows.
 func Erase(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o EraseOptions) (EraseReport, error) {
-	// First, so that a campaign that is being accepted does not store the address again.
+	// First, so that a campaign that is being accepted, or an event that is being read, does not store the address again.
 	if !o.DryRun {
+		if err := store.NoteErasure(ctx, p.known); err != nil {
+			return EraseReport{}, err
+		}
 		if _, err := store.Suppress(ctx, delivery.ReasonErased, p.emails...); err != nil {
 			return EraseReport{}, err
 		}

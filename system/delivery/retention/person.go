@@ -19,10 +19,7 @@ type Person struct {
 	named  *regexp.Regexp
 }
 
-var (
-	phoneNumber   = regexp.MustCompile(`^\+[1-9]\d{6,14}$`)
-	numberSpacing = strings.NewReplacer(" ", "", "-", "", "(", "", ")", "", ".", "", "/", "")
-)
+var phoneNumber = regexp.MustCompile(`^\+[1-9]\d{6,14}$`)
 
 // NewPerson also takes a malformed address, because the row of a booking may have one.
 func NewPerson(addresses []string) (Person, error) {
@@ -33,7 +30,7 @@ func NewPerson(addresses []string) (Person, error) {
 			a = parsed.Address
 		}
 		local, domain, _ := strings.Cut(strings.TrimSpace(a), "@")
-		switch number := numberSpacing.Replace(a); {
+		switch number := address.CanonicalNumber(a); {
 		case local != "" && domain != "":
 			p.emails, p.known = append(p.emails, a), append(p.known, address.Canonical(a))
 			for _, spelling := range address.Spellings(a) {
@@ -57,7 +54,7 @@ func NewPerson(addresses []string) (Person, error) {
 
 // is also finds the person in a recipient that was refused, such as "Anna <anna@x>".
 func (p Person) is(recipient string) bool {
-	return slices.Contains(p.known, address.Canonical(recipient)) || strings.ContainsAny(recipient, " <,;:") && p.namedIn(recipient)
+	return slices.ContainsFunc(address.Meant(recipient), func(meant string) bool { return slices.Contains(p.known, meant) })
 }
 
 var escape = regexp.MustCompile(`\\u[0-9a-fA-F]{4}|\\[nrt]|%40`)

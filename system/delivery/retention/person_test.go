@@ -11,7 +11,7 @@ func TestPersonIsFoundAndNobodyElse(t *testing.T) {
 	t.Parallel()
 	p, err := NewPerson([]string{"Zoë <Zoë@bücher.example>", "anna@x.test", "+49 151 1234-5678"})
 	require.NoError(t, err)
-	for _, recipient := range []string{"ANNA@x.test ", "Anna <anna@x.test>", "zoe\u0308@xn--bcher-kva.example", "+4915112345678"} {
+	for _, recipient := range []string{"ANNA@x.test ", "Anna <anna@x.test>", "anna@x.test.", "+49 151 12345678", "zoe\u0308@xn--bcher-kva.example", "+4915112345678"} {
 		assert.True(t, p.is(recipient), recipient)
 	}
 	for _, recipient := range []string{"", "hanna@x.test", "anna+1@x.test", "o'anna@x.test", "+49151123456789"} {

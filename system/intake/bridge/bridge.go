@@ -19,6 +19,7 @@
 //   - An event that asks for an email and is older than a bound leaves an EXPIRED
 //     row and an alert instead of an email (A2-13, CASE-3). Cancellations are never
 //     stale.
+//   - An event that occurred before its recipient was erased leaves a CANCELLED row without the recipient.
 //   - A ticket has one row for each of its channels. Without a sender of SMS the event is parked, and its
 //     email is sent.
 //
@@ -252,6 +253,8 @@ func (b *Bridge) newRow(e contract.Event, now time.Time) (delivery.NewRow, error
 		Type: contract.TicketConfirmation, Channel: contract.Email,
 		Recipient: address.Trim(e.Data.Recipient), Payload: payload, Generation: e.Generation,
 		Stale: now.Sub(e.OccurredAt) > b.cfg.StaleAfter,
+
+		OccurredAt: e.OccurredAt,
 	}, nil
 }
 

@@ -63,6 +63,8 @@ type Event struct {
 	Late bool
 	// Scheduled is [delivery.NewRequest.Scheduled].
 	Scheduled bool
+	// OccurredAt is [delivery.NewRow.OccurredAt].
+	OccurredAt time.Time
 	// Unfit is why the request could not be sent. That refuses only a new key: the caller of a known one must
 	// learn what became of it, also if its template was removed since.
 	Unfit error
@@ -200,7 +202,7 @@ func (in Intake) storeRequests(ctx context.Context, entries []*entry, now time.T
 	}
 	requests := make([]delivery.NewRequest, len(entries))
 	for i, e := range entries {
-		requests[i] = delivery.NewRequest{Request: e.Request, Expired: e.Late, Scheduled: e.Scheduled}
+		requests[i] = delivery.NewRequest{Request: e.Request, Expired: e.Late, Scheduled: e.Scheduled, OccurredAt: e.OccurredAt}
 	}
 	ctx, cancel := context.WithTimeout(ctx, in.Timeout)
 	defer cancel()

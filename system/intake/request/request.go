@@ -110,6 +110,7 @@ func (s *Service) ApplyEach(ctx context.Context, events []contract.RequestEvent,
 		}
 		batch[i].Late = e.Notification.CheckExpiry(now) != nil || stale(e, now, staleAfter)
 		batch[i].Scheduled = scheduled(e)
+		batch[i].OccurredAt = e.OccurredAt
 		batch[i].Unfit = s.check(e.Notification)
 	}
 	if err := s.markReopened(ctx, batch); err != nil {

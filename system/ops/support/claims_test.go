@@ -65,6 +65,23 @@ func TestSearchFindsAMessageWhoseCancellationCameFirst(t *testing.T) {
 	}
 }
 
+func TestSearchAndErasureFindAnAddressHoweverItWasStored(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	var keys []string
+	for i, recipient := range []string{"zoë@example.test.", "Zoë@example.test/", "Zoë <zoë@example.test>", "'zoë@example.test'", "zoë @example.test"} {
+		keys = append(keys, fmt.Sprint("ticket:b", i))
+		s.add(keys[i], recipient, "")
+	}
+	s.add("ticket:other", "Chloë <chlozoë@example.test>", "")
+	require.ElementsMatch(t, keys, s.search("zoë@example.test").keys())
+
+	s.erase("zoë@example.test")
+	var left []string
+	require.NoError(t, s.db.QueryRow(t.Context(), `SELECT array_agg(dedupe_key) FROM notifications WHERE recipient <> ''`).Scan(&left))
+	require.Equal(t, []string{"ticket:other"}, left)
+}
+
 func TestSearchFindsAParkedEvent(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

@@ -126,6 +126,10 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 }
 
 func (p *page) search(ctx context.Context, q trace.Query, after string) (screen, error) {
+	q, err := q.WithMisspelt(ctx, p.db)
+	if err != nil {
+		return screen{}, err
+	}
 	l, err := p.list(ctx, url.Values{"q": {q.Text}}, after, trace.SearchSQL, q.Args()...)
 	if err == nil && after == "" {
 		err = p.addContext(ctx, q, &l)

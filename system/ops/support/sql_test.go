@@ -81,6 +81,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 		e.Explain("bounced", sqlBounced, paging...)
 		e.Explain("expired", sqlExpired, paging...)
 	}
+	e.Explain("misspelt", trace.MisspeltSQL, []string{"%guest7exampletest%"})
 	e.Explain("arrived", sqlArrived, uuid.UUID{15: 11})
 	e.Explain("handled", sqlHandled, "ticket:11", "olga", "they called")
 	e.Explain("parked", sqlParked, 0, pageSize+1)

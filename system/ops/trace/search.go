@@ -23,6 +23,8 @@ type Query struct {
 	Address string
 	// A phone number starts with prefix and ends with suffix.
 	prefix, suffix string
+	// misspelt are the stored recipients that mean Address: see [Query.WithMisspelt].
+	misspelt []string
 }
 
 var (
@@ -43,7 +45,7 @@ func ParseQuery(typed string) Query {
 		return r
 	}, typed))}
 	if strings.Contains(q.Text, "@") {
-		q.Address = addressIn(q.Text)
+		q.Address = address.In(q.Text)
 	}
 	digits := notDigit.ReplaceAllString(strings.Replace(q.Text, "(0)", "", 1), "")
 	if phoneLike.MatchString(q.Text) && len(digits) >= indexedDigits {
@@ -69,7 +71,7 @@ func (q Query) Args() []any {
 		recipients = []string{q.suffix[len(q.suffix)-indexedDigits:]}
 	}
 	if q.Address != "" {
-		recipients = q.spellings()
+		recipients = append(q.spellings(), q.misspelt...)
 		hashes = address.Hashes(q.Address)
 	}
 	return []any{q.Text, []string{q.Text, contract.RequestKey(q.Text)}, recipients, q.prefix, q.suffix, hashes}
@@ -86,6 +88,10 @@ func (q Query) spellings() []string {
 
 // Newest returns the ids of the newest messages, at most limit.
 func (q Query) Newest(ctx context.Context, db delivery.DB, limit int) ([]uuid.UUID, error) {
+	q, err := q.WithMisspelt(ctx, db)
+	if err != nil {
+		return nil, err
+	}
 	never := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 	rows, _ := db.Query(ctx, SearchSQL, append([]any{never, uuid.Nil(), limit}, q.Args()...)...) // CollectRows returns its error
 	ids, err := pgx.CollectRows(rows, func(r pgx.CollectableRow) (id uuid.UUID, err error) {
