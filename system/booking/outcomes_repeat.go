@@ -18,6 +18,8 @@ const (
 	// All processes together repeat at most repeatsPerTurn events in each turnLength.
 	repeatsPerTurn = 200
 	turnLength     = 10 * time.Second
+	// maxSilence is the time without any outcome after which nobody may be reading the events.
+	maxSilence = 5 * time.Minute
 )
 
 // lacksOutcome is true of outbox row o if a channel of its booking has no outcome. Only an answer to the cancellation
@@ -40,24 +42,32 @@ const isDue = `coalesce(o.published_at <= now() - $2::interval, false)`
 var (
 	openSQL = `SELECT o.id, ` + isDue + ` FROM outbox o WHERE o.id = ANY($1::bigint[]) AND ` + isOpen
 
+	isSilentSQL = `SELECT coalesce(max(heard_at) < now() - $1::interval, true) FROM booking_mails`
+
 	// repeatSQL hands rows back to the relay, which publishes the same bytes again. It takes no turn while the last repeats
 	// wait for the relay: they would pile up during an outage of Kafka, and a confirmation could pass a cancellation.
 	// A turn that lies far ahead was taken before the clock was set back.
+	// $6 is the id of a probe, or NULL. A probe counts only if its event is older than maxOutcomeAge, so that the probes end.
 	repeatSQL = `
 WITH turn AS (
-  INSERT INTO booking_repeat_turn AS t (taken_at)
-  SELECT now() WHERE NOT EXISTS (SELECT FROM outbox WHERE published_at IS NULL AND dead_at IS NULL AND repeats > 0)
-  ON CONFLICT (one) DO UPDATE SET taken_at = excluded.taken_at
+  INSERT INTO booking_repeat_turn AS t (taken_at, probe)
+  SELECT now(), $6::bigint WHERE NOT EXISTS (SELECT FROM outbox WHERE published_at IS NULL AND dead_at IS NULL AND repeats > 0)
+  ON CONFLICT (one) DO UPDATE SET taken_at = excluded.taken_at, probe = excluded.probe
   WHERE t.taken_at NOT BETWEEN now() - $5::interval AND now() + $5::interval
+    AND (SELECT p.published_at IS NULL AND p.dead_at IS NULL FROM outbox p WHERE p.id = t.probe) IS NOT TRUE
   RETURNING true
 )
-UPDATE outbox o SET published_at = NULL, repeats = o.repeats + 1
+UPDATE outbox o SET published_at = NULL,
+  repeats = o.repeats + CASE WHEN o.id = $6 AND o.created_at > now() - $3::interval THEN 0 ELSE 1 END
 WHERE EXISTS (TABLE turn) AND o.id = ANY($1::bigint[]) AND ` + isDue + ` AND ` + isOpen + `
 RETURNING o.event_id::text, o.event_type, coalesce(o.payload->>'dedupe_key', ''), o.repeats`
 )
 
 // Repeater has the relay publish confirmations and cancellations again that have no outcome.
 // It must not write a new event: a repeat keeps its event_id and its time, by which notifyd recognises it.
+//
+// While no outcomes arrive, notifyd may be down, and its outage must not use up the repeats. But a quiet shop has no
+// outcomes either. So each turn then repeats one event as a probe, which does not count. Its outcome ends the silence.
 type Repeater struct {
 	cfg OutcomesConfig
 	// Each kind has its own limit of open events, so that no number of confirmations hides a cancellation.
@@ -113,11 +123,21 @@ func (r *Repeater) round(ctx context.Context) (wereDue bool, err error) {
 func (r *Repeater) repeat(ctx context.Context, ids []int64) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
+	var isSilent bool
+	if err := r.cfg.Pool.QueryRow(ctx, isSilentSQL, maxSilence).Scan(&isSilent); err != nil {
+		return fmt.Errorf("read the time of the last outcome: %w", err)
+	}
+	var probe *int64
+	if isSilent {
+		ids = ids[:1]
+		probe = &ids[0]
+	}
 	var eventID, eventType, key string
 	var repeats int
-	rows, _ := r.cfg.Pool.Query(ctx, repeatSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats, turnLength) // ForEachRow returns its error
+	rows, _ := r.cfg.Pool.Query(ctx, repeatSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats, turnLength, probe) // ForEachRow returns its error
 	_, err := pgx.ForEachRow(rows, []any{&eventID, &eventType, &key, &repeats}, func() error {
-		r.cfg.Log.WarnContext(ctx, "event repeated, because it has no outcome", "dedupe_key", key, "event_id", eventID, "event_type", eventType, "repeats", repeats)
+		r.cfg.Log.WarnContext(ctx, "event repeated, because it has no outcome", "dedupe_key", key, "event_id", eventID, "event_type", eventType, "repeats", repeats,
+			"probe", isSilent)
 		return nil
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"testing"
 	"time"
+	"uuid"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -35,10 +36,19 @@ func (s shop) publish() []string {
 SELECT event_type || ' ' || (payload->>'dedupe_key') FROM published ORDER BY id`)
 }
 
-// requireRepeats lets time pass, and makes a round.
+// hearOutcome shows that somebody reads the events.
+func (s shop) hearOutcome() { s.report("ticket:"+uuid.New().String(), contract.EmailSent) }
+
+// requireRepeats lets time pass, in which other bookings get their outcomes, and makes a round.
 func (s shop) requireRepeats(r *Repeater, after time.Duration, want ...string) {
 	s.Helper()
 	s.pass(after)
+	s.hearOutcome()
+	s.requireRound(r, want...)
+}
+
+func (s shop) requireRound(r *Repeater, want ...string) {
+	s.Helper()
 	_, err := r.round(s.Context())
 	require.NoError(s, err)
 	require.Equal(s, append([]string{}, want...), s.publish())
@@ -60,6 +70,47 @@ func TestAnEventIsRepeatedTwiceAsItWas(t *testing.T) {
 	s.requireRepeats(s.newRepeater(), time.Hour)
 	require.Equal(t, first, s.texts(content))
 	require.Empty(t, r.confirmations.open)
+}
+
+func TestNoRepeatIsSpentWhileNobodyReads(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	s.confirm("a")
+	s.confirm("b")
+	s.publish()
+	s.hearOutcome()
+	r := s.newRepeater()
+	for range 2 * maxRepeats {
+		s.pass(16 * time.Minute)
+		s.requireRound(r, "BookingConfirmed ticket:a")
+		s.pass(time.Minute)
+		s.requireRound(r, "BookingConfirmed ticket:b")
+	}
+	for range maxRepeats {
+		s.requireRepeats(r, 16*time.Minute, "BookingConfirmed ticket:a", "BookingConfirmed ticket:b")
+	}
+	s.requireRepeats(r, 16*time.Minute)
+}
+
+func TestProbesWaitForTheRelayAndEnd(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	s.confirm("a")
+	s.confirm("b")
+	s.publish()
+	r := s.newRepeater()
+	s.pass(20 * time.Hour)
+	_, err := r.round(t.Context())
+	require.NoError(t, err)
+	s.pass(time.Minute)
+	s.requireRound(r, "BookingConfirmed ticket:a")
+
+	s.pass(5 * time.Hour)
+	for range maxRepeats {
+		s.requireRound(r, "BookingConfirmed ticket:a")
+		s.pass(time.Hour)
+	}
+	s.requireRound(r)
 }
 
 func TestTheAgeOfAnEventCountsFromItsPublication(t *testing.T) {
@@ -141,6 +192,7 @@ func TestAllProcessesShareOneRate(t *testing.T) {
 	s.publish()
 	s.pass(time.Hour)
 	rounds := func() {
+		s.hearOutcome()
 		var all errgroup.Group
 		for range 3 {
 			r := s.newRepeater()
@@ -175,6 +227,7 @@ func TestNoRepeatScansTheTable(t *testing.T) {
 	t.Cleanup(func() { _ = tx.Rollback(context.WithoutCancel(t.Context())) })
 	e := explaintest.New(t, tx, "repeats", rows)
 	e.Explain("open", openSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats)
-	e.Explain("repeat", repeatSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats, turnLength)
+	e.Explain("repeat", repeatSQL, ids, minOutcomeAge, maxOutcomeAge, maxRepeats, turnLength, ids[0])
+	e.Explain("silent", isSilentSQL, maxSilence)
 	e.Check(func(string) int64 { return 2 * pageSize })
 }

@@ -68,6 +68,7 @@ func (s shop) report(key string, outcome contract.MailEventType) {
 func (s shop) pass(d time.Duration) {
 	s.exec(`UPDATE bookings SET updated_at = updated_at - $1::interval`, d)
 	s.exec(`UPDATE outbox SET created_at = created_at - $1::interval, published_at = published_at - $1::interval`, d)
+	s.exec(`UPDATE booking_mails SET heard_at = heard_at - $1::interval`, d)
 	s.exec(`UPDATE booking_repeat_turn SET taken_at = taken_at - $1::interval`, d)
 }
 
