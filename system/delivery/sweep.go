@@ -34,7 +34,7 @@ func (s *Store) OverdueIn(ctx context.Context, t contract.MailType, grace time.D
 	if limit <= 0 {
 		return nil, nil
 	}
-	waiting, err := s.sweep(ctx, sqlOverdue, limit, grace, string(t))
+	waiting, err := s.sweep(ctx, withoutReminders(sqlOverdue, t), limit, grace, string(t))
 	if err != nil {
 		return nil, fmt.Errorf("overdue %s: %w", t, err)
 	}
@@ -46,6 +46,14 @@ func (s *Store) OverdueIn(ctx context.Context, t contract.MailType, grace time.D
 		return nil, fmt.Errorf("overdue leases of %s: %w", t, err)
 	}
 	return append(waiting, leases...), nil
+}
+
+// withoutReminders returns the form of a statement about the announced rows of a type that reads no unreleased reminder.
+func withoutReminders(sql string, t contract.MailType) string {
+	if t == contract.TicketConfirmation || t == contract.Marketing {
+		return sql
+	}
+	return strings.Replace(sql, waiting, waitingRequest, 1)
 }
 
 // sweep runs a statement that changes up to limit rows, which is its $1. One row that Postgres rejects must not
@@ -84,9 +92,9 @@ func rejects(err error) bool {
 	return answered && !pgsession.Disconnected(err)
 }
 
-// CountDue counts the waiting rows of one type that are due now.
+// CountDue counts the waiting rows of one type that are due now, and should have a message.
 func (s *Store) CountDue(ctx context.Context, t contract.MailType) (int64, error) {
-	res, err := s.db.Query(ctx, sqlCountDue, string(t))
+	res, err := s.db.Query(ctx, withoutReminders(sqlCountDue, t), string(t))
 	if err != nil {
 		return 0, fmt.Errorf("count due %s: %w", t, err)
 	}
@@ -162,10 +170,17 @@ func (s *Store) DeleteFinished(ctx context.Context, keep time.Duration, limit in
 }
 
 // MarkUnacked records that a worker still holds the messages of these rows. [Store.OverdueIn] then leaves them
-// alone for another grace.
-func (s *Store) MarkUnacked(ctx context.Context, ids []uuid.UUID) error {
-	if _, err := s.db.Exec(ctx, sqlMarkUnacked, binary(ids)); err != nil {
+// alone for another grace. It does not write a row whose grace began less than minAge ago.
+func (s *Store) MarkUnacked(ctx context.Context, ids []uuid.UUID, minAge time.Duration) error {
+	if _, err := s.db.Exec(ctx, sqlMarkUnacked, binary(ids), minAge); err != nil {
 		return fmt.Errorf("mark %d emails as held by a worker: %w", len(ids), err)
 	}
 	return nil
+}
+
+// MarkDelayed records that the message of a waiting row returns from a retry queue only after delay, which may be long
+// after the row is due. The grace of [Store.OverdueIn] begins then.
+func (s *Store) MarkDelayed(ctx context.Context, id uuid.UUID, delay time.Duration) error {
+	_, err := s.db.Exec(ctx, sqlMarkDelayed, id, delay)
+	return wrapID("mark as delayed", id, err)
 }

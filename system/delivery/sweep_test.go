@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
+	"mailproof/system/testkit/explaintest"
 )
 
 func (b bench) damageBooking42() {
@@ -60,4 +61,34 @@ func TestEmailsBesideADamagedRowExpireWithTheirEvents(t *testing.T) {
 	require.Equal(t, []contract.MailEventType{contract.EmailFailed, contract.EmailFailed}, b.told())
 	_, err := b.Expire(t.Context(), 10)
 	require.ErrorContains(t, err, "index is corrupted")
+}
+
+func TestTheGraceBeginsWhenADelayedMessageReturns(t *testing.T) {
+	t.Parallel()
+	b, ctx := newBench(t, AtLeastOnce), t.Context()
+	made := must(b.Insert(ctx, []NewRow{ticket("delayed"), ticket("lost")}))(t)
+	require.NoError(t, b.MarkDelayed(ctx, made[0].ID, 2*time.Hour))
+	require.NoError(t, b.MarkUnacked(ctx, []uuid.UUID{made[0].ID}, 0))
+	overdueAfter := func(passed time.Duration) (bookings []string) {
+		b.exec(`UPDATE notifications SET created_at = created_at - $1::interval, rescued_at = rescued_at - $1::interval`, passed)
+		for _, row := range must(b.OverdueIn(ctx, contract.TicketConfirmation, time.Minute, 10))(t) {
+			bookings = append(bookings, row.BookingID)
+		}
+		return bookings
+	}
+	require.Equal(t, []string{"lost"}, overdueAfter(time.Hour))
+	require.Contains(t, overdueAfter(2*time.Hour), "delayed")
+}
+
+func TestTheSweeperReadsNoUnreleasedReminder(t *testing.T) {
+	t.Parallel()
+	const reminders = 20_000
+	b, ctx := newBench(t, AtLeastOnce), t.Context()
+	fillWithReminders(t, b.pool, reminders)
+	b.exec(`UPDATE notifications SET published_at = now() WHERE dedupe_key = 'request:r9000'`)
+	e := explaintest.New(t, b.begin(), "unreleased reminders", reminders)
+	s := &Store{db: e, cfg: b.cfg}
+	require.EqualValues(t, 1, must(s.CountDue(ctx, contract.Transactional))(t))
+	require.Len(t, must(s.OverdueIn(ctx, contract.Transactional, time.Second, batch))(t), 1)
+	e.Check(func(string) int64 { return batch })
 }

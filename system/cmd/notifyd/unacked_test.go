@@ -30,3 +30,17 @@ func TestNoSweeperRescuesAnEmailThatWaitsInALane(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, rescued)
 }
+
+// The slow sweeper never runs here, and the wait has no limit of its own.
+func TestTheDefaultGraceReplacesOnlyTheLostMessageOfATicket(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t, smtp.Options{})
+	p.start(map[string]string{"NOTIFYD_SWEEPER": "on", "NOTIFYD_SWEEPER_INTERVAL": "1h"})
+	_, err := delivery.New(p.pool, delivery.Config{MaxAttempts: 1}).Insert(t.Context(), []delivery.NewRow{
+		{DedupeKey: "campaign:c:1", CampaignID: "c", EventID: "c", Type: contract.Marketing, Channel: contract.Email, Recipient: "ben@example.test", Generation: 1},
+		{DedupeKey: "ticket:lost", BookingID: "lost", EventID: "t", Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: "anna@example.test", Generation: 1},
+	})
+	require.NoError(t, err)
+	p.awaitState("ticket:lost", "SENT")
+	require.Equal(t, 1, p.count(`SELECT count(*) FROM notifications WHERE type = 'MARKETING' AND status = 'PENDING' AND rescues = 0`))
+}

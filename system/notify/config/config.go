@@ -97,7 +97,8 @@ type Config struct {
 
 	Sweeper         string        `env:"SWEEPER" envDefault:"on" doc:"on or off; off only in tests, because the sweeper hides defects that lose messages"`
 	SweeperInterval time.Duration `env:"SWEEPER_INTERVAL" envDefault:"1m" doc:"time between two rounds of the sweeper"`
-	SweeperGrace    time.Duration `env:"SWEEPER_GRACE" envDefault:"5m" doc:"how long a row may be due without a worker before its wake-up message counts as lost"`
+	SweeperGrace    time.Duration `env:"SWEEPER_GRACE" envDefault:"5m" doc:"how long a row may be due without a worker before its wake-up message counts as lost; for marketing, and for the other lanes while their queue is not empty"`
+	SweeperTicketGrace time.Duration `env:"SWEEPER_TICKET_GRACE" envDefault:"0s" zero:"allowed" doc:"the same, if it is shorter, for every lane but marketing once its queue is empty; it has rounds of its own. 0 means 8s, or SWEEPER_GRACE if that is set"`
 	SweeperRate     float64       `env:"SWEEPER_RATE" envDefault:"100" doc:"wake-up messages per second that the sweeper publishes again at most"`
 	SweeperBatch    int           `env:"SWEEPER_BATCH" envDefault:"500" doc:"rows that the sweeper handles at most, per round and cause"`
 
@@ -135,6 +136,7 @@ func read(vars map[string]string) (Config, []error) {
 		c = c.withDefaults()
 		c.TicketMaxConsumers = cmp.Or(c.TicketMaxConsumers, defaultMaxConsumers(c.TicketConsumers, vars[Prefix+"TICKET_CONSUMERS"] != ""))
 		c.UrgentMaxConsumers = cmp.Or(c.UrgentMaxConsumers, defaultMaxConsumers(c.UrgentConsumers, vars[Prefix+"URGENT_CONSUMERS"] != ""))
+		c.SweeperTicketGrace = cmp.Or(c.SweeperTicketGrace, defaultTicketGrace(c.SweeperGrace, vars[Prefix+"SWEEPER_GRACE"] != ""))
 		problems = c.problems()
 	}
 	return c, append(problems, c.Missing()...)
@@ -146,6 +148,14 @@ func defaultMaxConsumers(consumers int, isSet bool) int {
 		return consumers
 	}
 	return 128
+}
+
+// defaultTicketGrace keeps the grace that an operator has set for all lanes.
+func defaultTicketGrace(grace time.Duration, isSet bool) time.Duration {
+	if isSet {
+		return grace
+	}
+	return 8 * time.Second
 }
 
 func (c Config) withDefaults() Config {

@@ -14,6 +14,8 @@
 //     alert, whoever died in between;
 //   - a row past its expiry becomes EXPIRED, with an alert (OB-11).
 //
+// [Quick] replaces lost messages sooner, for the lanes that customers wait for.
+//
 // Several sweepers may run at once. It must not send emails.
 package sweeper
 
@@ -258,6 +260,11 @@ func (s *Sweeper) overdue(ctx context.Context, lane Lane) error {
 	if err != nil || !known {
 		return err
 	}
+	return s.replace(ctx, lane, grace)
+}
+
+// replace publishes a message for each row of the lane that has been due for longer than grace.
+func (s *Sweeper) replace(ctx context.Context, lane Lane, grace time.Duration) error {
 	rows, err := s.query(ctx, func(ctx context.Context) ([]delivery.Row, error) {
 		return s.cfg.Store.OverdueIn(ctx, lane.Type, grace, s.cfg.Batch)
 	})
@@ -298,7 +305,7 @@ func (s *Sweeper) lostAfter(ctx context.Context, lane Lane) (grace time.Duration
 	case ready > 0:
 		return s.cfg.Grace, int64(ready+prefetched) < due, nil
 	}
-	grace, known = s.emptyFor(lane.Type)
+	grace, known = s.emptyFor(lane.Type, s.cfg.Grace)
 	return grace, known, nil
 }
 
@@ -315,16 +322,16 @@ func (s *Sweeper) announced(ctx context.Context, lane Lane) (ready, prefetched i
 }
 
 // emptyFor notes that the lane's queue is empty now, and returns the age of the
-// youngest such note that is at least as old as the grace.
-func (s *Sweeper) emptyFor(t contract.MailType) (age time.Duration, known bool) {
+// youngest such note that is at least as old as minAge.
+func (s *Sweeper) emptyFor(t contract.MailType, minAge time.Duration) (age time.Duration, known bool) {
 	now := time.Now()
 	notes := append(s.empty[t], now)
-	for len(notes) > 1 && now.Sub(notes[1]) >= s.cfg.Grace {
+	for len(notes) > 1 && now.Sub(notes[1]) >= minAge {
 		notes = notes[1:]
 	}
 	s.empty[t] = notes
 	age = now.Sub(notes[0])
-	return age, age >= s.cfg.Grace
+	return age, age >= minAge
 }
 
 // publishWakeUps publishes a message for each row, in chunks and at the limited rate.

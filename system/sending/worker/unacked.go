@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"sync"
 	"time"
 	"uuid"
@@ -44,4 +45,18 @@ func (w *Worker) Unacked(minAge time.Duration) (ids []uuid.UUID) {
 		}
 	}
 	return ids
+}
+
+// markDelayed tells the sweepers that m returns later than its row is due. Without that, the row gets a second message.
+func (w *Worker) markDelayed(ctx context.Context, m amqp.Message, delay time.Duration) {
+	if w.cfg.MarkDelayed == nil {
+		return
+	}
+	_, id, err := decode(m.Body)
+	if err == nil {
+		err = w.cfg.MarkDelayed(ctx, id, delay)
+	}
+	if err != nil && ctx.Err() == nil {
+		w.cfg.Log.Warn("retry delay not recorded, the sweeper may publish a second message", "error", err)
+	}
 }
