@@ -132,6 +132,8 @@ const (
 	// ParamSweepGrace is how long a row must have been due before the sweeper recovers it, as time.ParseDuration
 	// reads it. Runs of earlier releases lack it: any fault of a sender, the database or the broker excuses their recoveries.
 	ParamSweepGrace = "sweep_grace"
+	// ParamTicketSweepGrace is the same for every lane but marketing. Without it, ParamSweepGrace holds for all.
+	ParamTicketSweepGrace = "ticket_sweep_grace"
 	// ParamShortTimers is "true" if the system's timeouts are so short that a busy machine can make them expire.
 	ParamShortTimers = "short_timers"
 	// ParamKafkaBatch is how many records a consumer takes at a time. It is set if the run is meant to have backlogs of

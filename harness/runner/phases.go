@@ -208,6 +208,7 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamFaults:        strings.Join(x.planned(), ","),
 		},
 	}
+	meta.Params[evidence.ParamTicketSweepGrace] = s.System.ticketSweepGrace().String()
 	meta.Params[evidence.ParamReportsReplays] = "true"
 	meta.Params[evidence.ParamMeasuresStalls] = "true"
 	if x.variant.Release == "" {

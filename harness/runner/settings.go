@@ -41,6 +41,17 @@ func NotifydDefaults() System {
 	return s
 }
 
+// ticketSweepGrace is the sweeper's grace in every lane but marketing. A grace that is set holds for all lanes.
+func (s System) ticketSweepGrace() time.Duration {
+	const systemDefault = 8 * time.Second
+	value, isOverridden := s.Env["NOTIFYD_SWEEPER_GRACE"]
+	isUnset := isOverridden && value == ""
+	if isUnset || s.SweepGrace == 0 {
+		return systemDefault
+	}
+	return s.SweepGrace
+}
+
 // MonolithdDefaults is the same for monolithd.
 func MonolithdDefaults() System {
 	s := NotifydDefaults()

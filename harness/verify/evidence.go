@@ -33,6 +33,7 @@ type Evidence struct {
 	staleAfter    time.Duration     // 0: not known
 	recoveryRule  recoveryRule
 	sweepGrace    time.Duration // known under ownCauseRule
+	ticketGrace   time.Duration // the sweeper's in every lane but marketing; 0: sweepGrace
 	recordTime    int64         // see timeToRecord
 	lastFinish    int64         // when the last email finished
 
@@ -91,6 +92,7 @@ func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 		e.replyDeadline, _ = time.ParseDuration(h.Meta.Params[evidence.ParamReplyDeadline])
 		e.staleAfter, _ = time.ParseDuration(h.Meta.Params[evidence.ParamStaleAfter])
 		e.sweepGrace, _ = time.ParseDuration(h.Meta.Params[evidence.ParamSweepGrace])
+		e.ticketGrace, _ = time.ParseDuration(h.Meta.Params[evidence.ParamTicketSweepGrace])
 		if e.sweepGrace != 0 {
 			e.recoveryRule = ownCauseRule
 		}

@@ -89,6 +89,33 @@ func TestOnlyAFaultOfItsOwnMessageOrWorkerExplainsARecovery(t *testing.T) {
 	}
 }
 
+func TestOnlyTheGraceOfItsOwnLaneExplainsARecovery(t *testing.T) {
+	t.Parallel()
+	ticket := func(w *world) *mail { return w.mail("b1").confirmed() }
+	marketing := func(w *world) *mail { return w.campaign("spring", evidence.OpOK, "c1")[0].arrives() }
+	for name, c := range map[string]struct {
+		email     func(*world) *mail
+		down      time.Duration
+		explained bool
+	}{
+		"a ticket, after its grace":            {ticket, 10 * time.Second, true},
+		"a ticket, after less":                 {ticket, 4 * time.Second, false},
+		"marketing, after the grace of tickets": {marketing, 10 * time.Second, false},
+		"marketing, after its own":             {marketing, 30 * time.Second, true},
+	} {
+		w := twoOfEach()
+		w.meta.Params[evidence.ParamDrain] = "10s"
+		w.meta.Params[evidence.ParamSweepGrace] = "30s"
+		w.meta.Params[evidence.ParamTicketSweepGrace] = "8s"
+		m := c.email(w)
+		m.change(map[string]string{"published_at": m.pg(0)})
+		w.pass(time.Second).restarts("terminated", c.down, "notifyd-1", "notifyd-2")
+		m.change(map[string]string{"rescues": "1"})
+		m.claimed(worker).try().sent()
+		require.Equal(t, c.explained, w.rest().findingsOf(t, "sweeper-explained") == nil, name)
+	}
+}
+
 func TestACleanStopExplainsNoLostAlert(t *testing.T) {
 	t.Parallel()
 	for event, explained := range map[string]bool{"killed": true, "terminated": false} {

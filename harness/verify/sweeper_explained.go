@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,7 +19,7 @@ import (
 // the fault changes the queues themselves. An outage takes neither, but an email that waits for its end looks lost.
 var sweeperExplained = rule{
 	name:      "sweeper-explained",
-	statement: "The sweeper recovers an email only after a fault that can have taken its own message or worker: one that met its claim, came before its message was confirmed, or changed the queues. A clean stop takes no worker. An email may also have waited for an unavailable server, for a paused process, or for a whole grace in which no process sent.",
+	statement: "The sweeper recovers an email only after a fault that can have taken its own message or worker: one that met its claim, came before its message was confirmed, or changed the queues. A clean stop takes no worker. An email may also have waited for an unavailable server, for a paused process, or for a whole grace of its lane in which no process sent.",
 	rare:      true,
 	check: func(e *Evidence, r *report) {
 		if e.Final.Counters == nil {
@@ -126,9 +127,17 @@ func (e *Evidence) waitedForPausedProcess(n neglect) bool {
 	})
 }
 
-// hadNoSender reports that all sending processes were down for a whole grace.
+// hadNoSender reports that all sending processes were down for a whole grace of the email's lane.
 func (e *Evidence) hadNoSender(n neglect) bool {
-	return e.allDown(e.senders, maxRestart).within(n.from, n.to) >= e.sweepGrace
+	return e.allDown(e.senders, maxRestart).within(n.from, n.to) >= e.graceOf(n.mail)
+}
+
+// graceOf returns the sweeper's grace in the email's lane.
+func (e *Evidence) graceOf(m *Mail) time.Duration {
+	if m.Campaign != "" {
+		return e.sweepGrace
+	}
+	return cmp.Or(e.ticketGrace, e.sweepGrace)
 }
 
 // faultExplains reports that an injected fault can have taken the email's message or worker, or has kept it waiting.

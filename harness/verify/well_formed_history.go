@@ -49,7 +49,7 @@ const clockTolerance = 2 * time.Second
 type harnessFinding func(key, format string, args ...any)
 
 func checkParams(params map[string]string, harness harnessFinding) {
-	for _, name := range []string{evidence.ParamSendDeadline, evidence.ParamReplyDeadline, evidence.ParamStaleAfter, evidence.ParamDrain, evidence.ParamSweepGrace} {
+	for _, name := range []string{evidence.ParamSendDeadline, evidence.ParamReplyDeadline, evidence.ParamStaleAfter, evidence.ParamDrain, evidence.ParamSweepGrace, evidence.ParamTicketSweepGrace} {
 		if text, ok := params[name]; ok {
 			if _, err := time.ParseDuration(text); err != nil {
 				harness("", "param %s: %v", name, err)
