@@ -305,6 +305,9 @@ const (
 // A message may lack it.
 const HeaderDueSince = "x-due-since"
 
+// HeaderScheduled marks the message of a row that was requested for a later time. Other requests go before it.
+const HeaderScheduled = "x-scheduled"
+
 // Headers of an email. The values stay the same over every attempt (OB-03,
 // OB-05): a mail server that knows one of them can drop the duplicate.
 const (

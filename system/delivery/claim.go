@@ -116,12 +116,30 @@ func (s *Store) claimable(ctx context.Context, limits map[contract.MailType]int,
 		leasesFrom = append(leasesFrom, from[t].lockedUntil)
 	}
 	res, _ := s.db.Query(ctx, sqlClaimable, most, s.cfg.Lease, s.resendable, types, binary(except), dueFrom, leasesFrom) // CollectRows returns its error
-	rows, err := pgx.CollectRows(res, func(found pgx.CollectableRow) (r Row, err error) {
-		err = found.Scan(&r.ID, &r.Type, &r.Recipient, &r.CreatedAt, &r.SendAfter)
-		return r, err
-	})
+	rows, err := pgx.CollectRows(res, scanClaimable)
 	if err != nil {
 		return nil, fmt.Errorf("read the claimable rows: %w", err)
+	}
+	return rows, nil
+}
+
+func scanClaimable(found pgx.CollectableRow) (r Row, err error) {
+	err = found.Scan(&r.ID, &r.Type, &r.Recipient, &r.CreatedAt, &r.SendAfter, &r.Scheduled)
+	return r, err
+}
+
+// ClaimableRequests is [Cursor.Claimable] for the requests that named no later time, however many reminders are due
+// before them. It is for a service that publishes no wake-up messages.
+func (s *Store) ClaimableRequests(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
+	var types []string
+	var most []int
+	for t, limit := range limits {
+		types = append(types, string(t))
+		most = append(most, limit)
+	}
+	rows, err := collect(ctx, s.db, scanClaimable, sqlClaimableRequests, types, most, binary(except))
+	if err != nil {
+		return nil, fmt.Errorf("read the claimable requests: %w", err)
 	}
 	return rows, nil
 }

@@ -47,7 +47,7 @@ func (s *Store) NewCursor() *Cursor { return &Cursor{store: s} }
 func (c *Cursor) Rewind() { c.rewound.Store(true) }
 
 // Claimable reads up to limits[t] rows of each type t that [Store.ClaimEach] would take, without a lock and without
-// those in except. The rows have only their ID, Type, Recipient, CreatedAt and SendAfter. Calls must come one at a time.
+// those in except. The rows have only their ID, Type, Recipient, CreatedAt, SendAfter and Scheduled. Calls must come one at a time.
 func (c *Cursor) Claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
 	if c.rewound.Swap(false) {
 		c.bounds = nil

@@ -193,6 +193,7 @@ func runRequests(t *testing.T, s *Store) {
 	must(s.CancelRequestedEach(ctx, []string{r.Key, "1", "never-seen"}))(t)
 	must(s.Request(ctx, invoice("never-seen"), time.Now(), false))(t)
 	must(s.Requested(ctx, "1"))(t)
+	must(s.ClaimableRequests(ctx, map[contract.MailType]int{contract.Transactional: batch}, nil))(t)
 	must(s.Reopened(ctx, []string{"3", "never-seen"}))(t)
 	explainOnly(t, s, sqlFreeKey, []string{"request:4"})
 	explainOnly(t, s, sqlLockCancelled, `{"5": 1, "6": 1}`)

@@ -62,6 +62,20 @@ func TestARoundReadsNoHeldReminder(t *testing.T) {
 	e.Check(func(string) int64 { return 5 * batch })
 }
 
+func TestClaimableRequestsReadNoReminder(t *testing.T) {
+	t.Parallel()
+	const reminders = 20_000
+	b := newBench(t, AtLeastOnce)
+	fillWithReminders(t, b.pool, reminders)
+	requestReceipt(t, b.Store, "receipt")
+	e := explaintest.New(t, b.begin(), "due reminders", reminders)
+	s := &Store{db: e, cfg: b.cfg}
+	rows := must(s.ClaimableRequests(t.Context(), map[contract.MailType]int{contract.Transactional: batch}, nil))(t)
+	require.Len(t, rows, 1)
+	require.Equal(t, "buyer@example.com", rows[0].Recipient)
+	e.Check(func(string) int64 { return batch })
+}
+
 // BenchmarkReceiptBesideHeldReminders takes receipts from their request to SENT, in turn in a table without reminders
 // and in one with 500,000 that are held. It reports how many times as long the latter take.
 func BenchmarkReceiptBesideHeldReminders(b *testing.B) {

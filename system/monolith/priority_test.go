@@ -66,3 +66,21 @@ func TestPriorityAmongEmailsThatWaitForAConnection(t *testing.T) {
 		})
 	}
 }
+
+func TestAReceiptPassesMoreRemindersThanTheWindowHas(t *testing.T) {
+	t.Parallel()
+	const window = 1 + 1 + 32 // the worker, the slow attempt and the spare rows
+	vars := map[string]string{"TEMPLATES": resetTemplate(t), "WORKERS": "1", "SLOW_SENDS": "1", "SEND_DEADLINE": "1h", "LEASE": "2h"}
+	s := startShop(t, vars, smtp.On(smtp.StageConnect, smtp.HoldUntilReleased))
+	for i := range 2 * window {
+		s.request(fmt.Sprint("reminder", i), `,"send_after":"2099-01-01T00:00:00Z"`, http.StatusCreated)
+	}
+	s.exec(`UPDATE notifications SET send_after = now()`)
+	s.eventually("the window is full", func() bool { return s.loop.Emails() == window && len(s.mail.Holds()) > 0 })
+	s.request("receipt", "", http.StatusCreated)
+	s.request("last", "", http.StatusCreated) // the loop counts it only after the lane has the receipt
+	s.eventually("the receipts are in the lane", func() bool { return s.loop.Emails() == window+2 })
+	s.mail.ClearRules()
+	s.mail.ReleaseAll()
+	require.Equal(t, "request:receipt", s.firstClaimed())
+}

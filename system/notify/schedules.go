@@ -10,6 +10,7 @@ import (
 	"mailproof/system/intake/backlog"
 	"mailproof/system/notify/lanes"
 	"mailproof/system/sending/sendafter"
+	"mailproof/system/sending/sweeper"
 )
 
 // wakes start a round of each lane's schedule ahead of its time.
@@ -34,10 +35,15 @@ func (w wakes) wake(t contract.MailType) {
 func (s *service) runSchedules(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	gate := s.newGate()
+	released := newWakes(s.laneTypes())
+	gate := s.newGate(released)
 	running.Go(func() { gate.Run(ctx) })
 	for _, t := range s.laneTypes() {
-		lane := sendafter.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Wake: s.wakes[t]}
+		lane := sendafter.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Released: released[t]}
+		if slices.Contains(s.requestLanes(), t) {
+			lane.Requested = s.wakes[t]
+			lane.QueueLength = s.queueLength(ctx, t)
+		}
 		if t == contract.Marketing {
 			lane.Store = s.marketingStore
 			lane.Messages = s.marketingMessages
@@ -50,12 +56,23 @@ func (s *service) runSchedules(ctx context.Context) {
 	}
 }
 
-func (s *service) newGate() *backlog.Gate {
+// queueLength has a connection of its own until ctx ends, so that another lane's broken queue slows no reminder.
+// It connects at the first call.
+func (s *service) queueLength(ctx context.Context, t contract.MailType) func(context.Context) (int, error) {
+	depth := &sweeper.BrokerDepth{URLs: s.cfg.AMQPURLs, Name: "notifyd-" + s.cfg.Instance + " length of " + t.Queue()}
+	context.AfterFunc(ctx, depth.Close)
+	return func(ctx context.Context) (int, error) {
+		ready, _, err := depth.Depth(ctx, t.Queue())
+		return ready, err
+	}
+}
+
+func (s *service) newGate(released wakes) *backlog.Gate {
 	types := slices.DeleteFunc(s.laneTypes(), func(t contract.MailType) bool { return !lanes.WaitsForBacklog(t) })
 	newestDue := func(ctx context.Context) (time.Time, error) { return s.store.NewestDue(ctx, types) }
 	wakeAll := func() {
 		for _, t := range types {
-			s.wakes.wake(t)
+			released.wake(t)
 		}
 	}
 	return backlog.NewGate(s.group("schedule"), backlog.PostgresNote{DB: s.pool}, newestDue, wakeAll, s.retry)

@@ -61,7 +61,8 @@ func peakMemory(b *testing.B, program string, emails int, settings ...string) (m
 		UPDATE notification_attachments SET content = scan.content FROM scan`)
 	require.NoError(b, err)
 
-	pid := startMeasured(b, program, append(settings, "DATABASE_URL="+database))
+	slow := smtp.On(smtp.StageDot, smtp.Delay).For(2 * time.Second).To("large*").Rule()
+	pid, _ := startMeasured(b, program, slow, append(settings, "DATABASE_URL="+database))
 	b.ResetTimer()
 	awaitSent(1)
 	request(contract.Request{Key: "code", Urgent: true})
@@ -81,8 +82,8 @@ func peakMemory(b *testing.B, program string, emails int, settings ...string) (m
 	return megabytes
 }
 
-func startMeasured(b *testing.B, program string, settings []string) (pid int) {
-	server, err := smtp.Start(smtp.Options{Rules: []smtp.Rule{smtp.On(smtp.StageDot, smtp.Delay).For(2 * time.Second).To("large*").Rule()}})
+func startMeasured(b *testing.B, program string, rule smtp.Rule, settings []string) (pid int, server *smtp.Server) {
+	server, err := smtp.Start(smtp.Options{Rules: []smtp.Rule{rule}})
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = server.Close() })
 	templates, service := b.TempDir(), filepath.Base(program)
@@ -102,5 +103,5 @@ func startMeasured(b *testing.B, program string, settings []string) (pid int) {
 	cmd.Stderr = os.Stderr
 	require.NoError(b, cmd.Start())
 	b.Cleanup(func() { _ = cmd.Wait() }) // the end of the context has killed it
-	return cmd.Process.Pid
+	return cmd.Process.Pid, server
 }

@@ -129,3 +129,26 @@ func TestWithoutKafkaOnlyScheduledEmailsWaitAndTheWaitIsReported(t *testing.T) {
 	n.kill()
 	p.launch("", nil).await("scheduled emails wait for the events that an outage of Kafka may have left in an outbox")
 }
+
+func TestRemindersWaitInPostgresWhileTheirLaneIsBusy(t *testing.T) {
+	t.Parallel()
+	const reminders = 600
+	p := newPlace(t, smtp.Options{Rules: []smtp.Rule{smtp.On(smtp.StageDot, smtp.HoldUntilReleased).Rule()}})
+	p.withTemplate("reset")
+	n := p.start(map[string]string{"NOTIFYD_TRANSACTIONAL_CONSUMERS": "1"})
+	n.remindTomorrow("first")
+	p.exec(`INSERT INTO notifications (id, dedupe_key, booking_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit, send_after, scheduled)
+SELECT gen_random_uuid(), 'request:r' || i, '', 'request:r' || i, type, channel, recipient, payload, status, 1, attempt_limit, now(), true
+FROM notifications, generate_series(1, $1::int) i`, reminders)
+	testwait.Until(t, func() bool { return len(p.mail.Holds()) > 0 }, "a reminder is being sent")
+
+	n.answers("POST", "", resetRequest("receipt"), http.StatusCreated, "receipt")
+	testwait.Until(t, func() bool {
+		return p.count(`SELECT count(*) FROM notifications WHERE dedupe_key = 'request:receipt' AND published_at IS NOT NULL`) == 1
+	}, "the receipt is queued")
+	require.Less(t, p.count(`SELECT count(*) FROM notifications WHERE published_at IS NOT NULL`), reminders/2)
+
+	p.mail.ClearRules()
+	p.mail.ReleaseAll()
+	testwait.Until(t, func() bool { return p.mail.Totals().Stored == reminders+1 }, "all are sent")
+}

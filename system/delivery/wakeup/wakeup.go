@@ -34,6 +34,9 @@ func Message(r delivery.Row) amqp.Message {
 		since = time.Now()
 	}
 	m.Headers[contract.HeaderDueSince] = since.UnixMilli()
+	if r.Scheduled {
+		m.Headers[contract.HeaderScheduled] = true
+	}
 	return m
 }
 

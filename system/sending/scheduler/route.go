@@ -25,6 +25,7 @@ const (
 	Urgent Rank = iota
 	Ticket
 	Transactional
+	Reminder
 	Marketing
 )
 

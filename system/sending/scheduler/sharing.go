@@ -31,7 +31,7 @@ const (
 // Other processes read these numbers from the shared state, so they must not change.
 type Need = int
 
-var needs = map[Rank]Need{Urgent: 1, Ticket: 3, Transactional: 3, Marketing: 5}
+var needs = map[Rank]Need{Urgent: 1, Ticket: 3, Transactional: 3, Reminder: 3, Marketing: 5}
 
 func needOf(rank Rank, connections int) Need { return needs[rank] + min(connections, 1) }
 

@@ -133,6 +133,9 @@ func (w *Worker) factsOf(t contract.MailType, recipient string, age time.Duratio
 
 func (w *Worker) factsOfRow(row delivery.Row) scheduler.Facts {
 	facts := w.factsOf(row.Type, row.Recipient, ageAt(row, row.ChangedAt))
+	if row.Scheduled {
+		facts.Rank = scheduledRank(row.Type, facts.Rank)
+	}
 	facts.BackupRejected = row.BackupRejected
 	facts.MayHaveArrived = row.Unresolved > 1
 	// Unresolved includes the present attempt. An earlier attempt's key means nothing to another provider.
@@ -140,6 +143,14 @@ func (w *Worker) factsOfRow(row delivery.Row) scheduler.Facts {
 		facts.BoundTo = new(row.Provider)
 	}
 	return facts
+}
+
+// scheduledRank is the rank of a message that was requested for a later time. Nobody waits for it as for a receipt.
+func scheduledRank(t contract.MailType, usual scheduler.Rank) scheduler.Rank {
+	if t == contract.Transactional || t == contract.TextMessage {
+		return scheduler.Reminder
+	}
+	return usual
 }
 
 // ageAt is how long a row had been due at a time of the database's clock.

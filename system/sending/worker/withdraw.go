@@ -69,7 +69,7 @@ func (w *Worker) giveBack(ctx context.Context, d *amqp.Delivery) error {
 // publishCopy puts a new message for the row of d into the lane's queue.
 func (w *Worker) publishCopy(ctx context.Context, d *amqp.Delivery) error {
 	message := wakeup.WithBody(w.cfg.Type, d.Body, "", 0)
-	for _, name := range []string{contract.HeaderAttempt, contract.HeaderEventID, contract.HeaderDueSince} {
+	for _, name := range []string{contract.HeaderAttempt, contract.HeaderEventID, contract.HeaderDueSince, contract.HeaderScheduled} {
 		if value, ok := d.Headers[name]; ok {
 			message.Headers[name] = value
 		}
