@@ -62,7 +62,7 @@ func batchSizes() []threshold[int] {
 		{kafkaBatch, "events that a consumer handles together; tickets overtake a backlog of full batches", "", 5, 20, shippedKafkaBatch},
 		{"bridge.mark-batch", "rows that the bridge marks in one statement", "", 2, 10, 1000},
 		{"campaign.batch", "recipients that are stored together, and share a chunk", "", 16, 40, 250},
-		{"schedule.batch", "scheduled messages that a lane releases in a second", "", 15, 25, 500},
+		{"schedule.batch", "scheduled messages that a lane releases in a round", "", 15, 25, 500},
 		{"amqp.publish-batch", "messages that one caller publishes before others get a turn", "", 1, 8, 256},
 		{"delivery.batch", "claims and outcomes in one statement", "", 2, 8, 64},
 		{"sweeper.batch", "rows that the sweeper handles in a round", "NOTIFYD_SWEEPER_BATCH", 5, 20, 500},

@@ -189,7 +189,7 @@ func TestMigrationKeepsEarlierErasures(t *testing.T) {
 func runRequests(t *testing.T, s *Store) {
 	t.Helper()
 	ctx, r := t.Context(), reminder("explained", "3", 1)
-	must(s.RequestEach(ctx, []NewRequest{{Request: r}, {Request: invoice("2")}}, time.Now()))(t)
+	must(s.RequestEach(ctx, []NewRequest{{Request: r}, {Request: invoice("2")}, {Request: invoice("wanted")}}, time.Now()))(t)
 	must(s.CancelRequestedEach(ctx, []string{r.Key, "1", "never-seen"}))(t)
 	must(s.Request(ctx, invoice("never-seen"), time.Now(), false))(t)
 	must(s.Requested(ctx, "1"))(t)

@@ -116,7 +116,7 @@ FROM notifications, generate_series(1, $2::int) i WHERE dedupe_key = 'request:id
 	s.awaitSent(baselineBacklog / 10)
 }
 
-func (s receiptShop) awaitSent(more int) {
+func (s receiptShop) awaitSent(more int64) {
 	want := s.mail.Totals().Stored + more
 	waitUntil(s.b, func() bool { return s.mail.Totals().Stored >= want }, "emails are sent")
 }

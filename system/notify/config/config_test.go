@@ -200,3 +200,16 @@ func TestOnlyAProvidersWebhookLetsRetriesWaitForEvidence(t *testing.T) {
 		require.Equal(t, want, cfg.Delivery().ProviderWebhook, name)
 	}
 }
+
+func TestTicketsHaveAShortGraceUnlessOneIsSetForAllLanes(t *testing.T) {
+	t.Parallel()
+	for want, vars := range map[time.Duration]map[string]string{
+		8 * time.Second: good(),
+		time.Hour:       with("SWEEPER_GRACE", "1h"),
+		time.Minute:     with("SWEEPER_GRACE", "1h", "SWEEPER_TICKET_GRACE", "1m"),
+	} {
+		c, err := load(vars)
+		require.NoError(t, err)
+		require.Equal(t, want, c.SweeperTicketGrace)
+	}
+}
