@@ -28,6 +28,9 @@ func (l *Loop) readRequests(ctx context.Context) (rows []delivery.Row) {
 func (l *Loop) wantedRequests() (limits map[contract.MailType]int, except []uuid.UUID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.mode != takesAll {
+		return nil, nil
+	}
 	reminders := map[contract.MailType]int{}
 	for _, s := range l.offered {
 		if s.row.Scheduled {
