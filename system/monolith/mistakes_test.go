@@ -33,7 +33,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		require.ErrorContains(t, err, "request:inv-2")
 	})
 	s.cancel("o1")
-	s.request("reminder", `,"booking_id":"o1"`, http.StatusCreated)
+	s.request("reminder", `,"booking_id":"o1"`, http.StatusOK)
 	_, answer = s.call("GET", "/notifications/reminder", "")
 	require.Contains(t, answer["reason"], "generation 1 of booking o1")
 }

@@ -26,6 +26,7 @@ import (
 func BenchmarkReceiptBehindReminders(b *testing.B) {
 	reminders, err := strconv.Atoi(cmp.Or(os.Getenv("REMINDERS"), "500000"))
 	require.NoError(b, err)
+	others := min(4000, reminders/10)
 	dir := b.TempDir()
 	out, err := exec.CommandContext(b.Context(), "go", "build", "-o", dir, ".", "../monolithd").CombinedOutput()
 	require.NoError(b, err, string(out))
@@ -35,11 +36,13 @@ func BenchmarkReceiptBehindReminders(b *testing.B) {
 			s.timeReceipts("warm-up")
 			idle := s.timeReceipts("idle")
 
-			s.addBacklog("other", baselineBacklog, false)
-			baseline := s.throughput(func() { s.awaitSent(baselineBacklog / 2) })
+			s.addBacklog("other", others, false)
+			s.awaitSent(others / 10)
+			baseline := s.throughput(func() { s.awaitSent(others / 2) })
 			s.awaitEmpty()
 
 			s.addBacklog("reminder", reminders, true)
+			s.awaitSent(others / 10)
 			var behind []time.Duration
 			rate := s.throughput(func() { behind = s.timeReceipts("behind") })
 			require.True(b, s.hasBacklog(), "the reminders ran out: raise REMINDERS")
@@ -55,8 +58,6 @@ func BenchmarkReceiptBehindReminders(b *testing.B) {
 		})
 	}
 }
-
-const baselineBacklog = 4000
 
 // receiptShop is one running service.
 type receiptShop struct {
@@ -103,7 +104,7 @@ func (s receiptShop) timeReceipts(prefix string) (times []time.Duration) {
 	return times
 }
 
-// addBacklog stores copies of the first receipt that fall due together, and waits until the service is busy with them.
+// addBacklog stores copies of the first receipt that fall due together.
 func (s receiptShop) addBacklog(prefix string, count int, scheduled bool) {
 	_, err := s.pool.Exec(s.b.Context(), `
 INSERT INTO notifications (id, dedupe_key, booking_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit, send_after, scheduled)
@@ -113,11 +114,10 @@ FROM notifications, generate_series(1, $2::int) i WHERE dedupe_key = 'request:id
 	require.NoError(s.b, err)
 	_, err = s.pool.Exec(s.b.Context(), `ANALYZE notifications`)
 	require.NoError(s.b, err)
-	s.awaitSent(baselineBacklog / 10)
 }
 
-func (s receiptShop) awaitSent(more int64) {
-	want := s.mail.Totals().Stored + more
+func (s receiptShop) awaitSent(more int) {
+	want := s.mail.Totals().Stored + int64(more)
 	waitUntil(s.b, func() bool { return s.mail.Totals().Stored >= want }, "emails are sent")
 }
 
