@@ -54,7 +54,7 @@ func BenchmarkReceiptBehindReminders(b *testing.B) {
 			b.ReportMetric(1000*slowest.Seconds(), "slowest-ms")
 			b.ReportMetric(rate, "reminders/s")
 			b.ReportMetric(rate/baseline, "of-other-requests")
-			require.LessOrEqual(b, slowest, max(2*usual, time.Second))
+			require.LessOrEqual(b, slowest, max(2*usual, time.Second), "idle %s, behind the reminders %s", idle, behind)
 		})
 	}
 }
