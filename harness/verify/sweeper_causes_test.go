@@ -98,10 +98,10 @@ func TestOnlyTheGraceOfItsOwnLaneExplainsARecovery(t *testing.T) {
 		down      time.Duration
 		explained bool
 	}{
-		"a ticket, after its grace":            {ticket, 10 * time.Second, true},
-		"a ticket, after less":                 {ticket, 4 * time.Second, false},
+		"a ticket, after its grace":             {ticket, 10 * time.Second, true},
+		"a ticket, after less":                  {ticket, 4 * time.Second, false},
 		"marketing, after the grace of tickets": {marketing, 10 * time.Second, false},
-		"marketing, after its own":             {marketing, 30 * time.Second, true},
+		"marketing, after its own":              {marketing, 30 * time.Second, true},
 	} {
 		w := twoOfEach()
 		w.meta.Params[evidence.ParamDrain] = "10s"

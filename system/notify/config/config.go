@@ -95,12 +95,12 @@ type Config struct {
 	LeaseMargin  time.Duration `env:"LEASE_MARGIN" envDefault:"5s" zero:"allowed" doc:"send deadline + margin must be below the lease: room for claim, rendering and recording the outcome"`
 	DrainTimeout time.Duration `env:"DRAIN_TIMEOUT" envDefault:"0s" doc:"after SIGTERM, time for emails that are being sent; 0 means the send deadline + 5s"`
 
-	Sweeper         string        `env:"SWEEPER" envDefault:"on" doc:"on or off; off only in tests, because the sweeper hides defects that lose messages"`
-	SweeperInterval time.Duration `env:"SWEEPER_INTERVAL" envDefault:"1m" doc:"time between two rounds of the sweeper"`
-	SweeperGrace    time.Duration `env:"SWEEPER_GRACE" envDefault:"5m" doc:"how long a row may be due without a worker before its wake-up message counts as lost; for marketing, and for the other lanes while their queue is not empty"`
+	Sweeper            string        `env:"SWEEPER" envDefault:"on" doc:"on or off; off only in tests, because the sweeper hides defects that lose messages"`
+	SweeperInterval    time.Duration `env:"SWEEPER_INTERVAL" envDefault:"1m" doc:"time between two rounds of the sweeper"`
+	SweeperGrace       time.Duration `env:"SWEEPER_GRACE" envDefault:"5m" doc:"how long a row may be due without a worker before its wake-up message counts as lost; for marketing, and for the other lanes while their queue is not empty"`
 	SweeperTicketGrace time.Duration `env:"SWEEPER_TICKET_GRACE" envDefault:"0s" zero:"allowed" doc:"the same, if it is shorter, for every lane but marketing once its queue is empty; it has rounds of its own. 0 means 8s, or SWEEPER_GRACE if that is set"`
-	SweeperRate     float64       `env:"SWEEPER_RATE" envDefault:"100" doc:"wake-up messages per second that the sweeper publishes again at most"`
-	SweeperBatch    int           `env:"SWEEPER_BATCH" envDefault:"500" doc:"rows that the sweeper handles at most, per round and cause"`
+	SweeperRate        float64       `env:"SWEEPER_RATE" envDefault:"100" doc:"wake-up messages per second that the sweeper publishes again at most"`
+	SweeperBatch       int           `env:"SWEEPER_BATCH" envDefault:"500" doc:"rows that the sweeper handles at most, per round and cause"`
 
 	DLQInterval time.Duration `env:"DLQ_INTERVAL" envDefault:"1m" doc:"how often to check that the dead-letter queue has no more messages than there are dead emails"`
 
