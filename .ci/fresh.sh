@@ -58,7 +58,7 @@ packages=ca-certificates,git,make agreement=YES=1
 if [ -n "${WORKFLOW:-}" ]; then
   packages=ca-certificates agreement=CI=true STEPS=$(workflow_steps)
 fi
-STEPS=${STEPS:-$'make demo\nmake chaos\nmake test'}
+STEPS=${STEPS:-$'make demo\nmake chaos QUICK=1\nmake chaos\nmake test'}
 commit=$(git rev-parse --short HEAD)
 
 root=$(mktemp -d "${TMPDIR:-/var/tmp}/mailproof-fresh-XXXXXX")
