@@ -18,7 +18,8 @@ func aimed(o Outage, server MailServer, p Params, rules ...script.Builder) Outag
 	for i, to := range p.Recipients {
 		aims.Rules = append(aims.Rules, rules[i%len(rules)].To(to).First(1).ID(fmt.Sprintf("%s.aimed-%d", p.ID, i+1)).Rule())
 	}
-	inject, cleanup := o.Inject, o.Cleanup
+	inject := o.Inject
+	cleanup := o.Cleanup
 	o.Inject = func(ctx context.Context) (Witness, error) {
 		if err := aims.Inject(ctx); err != nil {
 			return Witness{}, err

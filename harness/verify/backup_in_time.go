@@ -34,7 +34,8 @@ var backupTakesOver = rule{
 	rare:      true,
 	namedOnly: true,
 	check: func(e *Evidence, r *report) {
-		atPrimary, atBackup := e.acceptances(false), e.acceptances(true)
+		atPrimary := e.acceptances(false)
+		atBackup := e.acceptances(true)
 		e.mails(func(m *Mail) {
 			taken := m.firstTaken()
 			if !m.isDueAtOnce() || taken == nil {

@@ -210,7 +210,8 @@ func (s *sheet) row(r reader, wrong bool) {
 func (s *sheet) rowWithoutConsent(r reader) {
 	cells, _ := s.cells(r)
 	i := s.r.IntN(len(s.statuses))
-	status, cell := s.statuses[i], &cells[len(s.columns)+i]
+	status := s.statuses[i]
+	cell := &cells[len(s.columns)+i]
 	*cell = pick(s.r, status.left...)
 	if status.waiting != "" && sometimes(s.r, 2) {
 		*cell = status.waiting
