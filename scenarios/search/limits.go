@@ -12,8 +12,9 @@ import (
 const (
 	// urgentBurst keeps the only urgent worker of a busy primary occupied for twice as long as an urgent email may wait.
 	urgentBurst = 14
-	// requestEvery lets several requests of each lane come early enough to be late because of scarce connections.
-	requestEvery = 600 * time.Millisecond
+	// requestsTogether come at once, half of them urgent. A lane that yields its connection waits 2 s, so a steady stream
+	// of urgent emails would keep the tickets waiting by design.
+	requestsTogether = 6
 )
 
 // drawForLimits adds what the faults that fill a capacity need beside customers.
@@ -29,8 +30,10 @@ func drawForLimits(r *rand.Rand, s *runner.Schedule) {
 		switch f.Name {
 		case faults.ConnectionsScarce:
 			s.OverLimit = runner.OverLimitWays()[r.IntN(len(runner.OverLimitWays()))]
-			for i := 1; time.Duration(i)*requestEvery < kind(f.Name).Lasts; i++ {
-				request(f.After+runner.Duration(time.Duration(i)*requestEvery), i%2 == 0)
+			for _, after := range []time.Duration{2 * time.Second, 8 * time.Second} {
+				for i := range requestsTogether {
+					request(f.After+runner.Duration(after), i%2 == 0)
+				}
 			}
 		case faults.PrimaryBusy:
 			for range urgentBurst {
