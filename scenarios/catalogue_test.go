@@ -40,7 +40,7 @@ func TestScenariosAreWellFormed(t *testing.T) {
 				continue // a schedule with a list of customers, as the search runs it
 			}
 			customers := s.Load.Baseline + s.Load.Bookings
-			if s.Name == wholeFloodName { // its schedule has them
+			if s.Name == wholeFloodName || s.Name == idempotentAPIName { // its schedule has them
 				s = s.For(s.Variants[0], 1)
 				s.FaultNames = slices.DeleteFunc(s.FaultNames, func(name string) bool { return name == runner.FaultFlood })
 				var plan runner.Plan
@@ -83,7 +83,7 @@ func TestSelect(t *testing.T) {
 		}
 		return got
 	}
-	require.Len(t, cells(), 85+3*len(targets.Releases())+len(handoverCases())+len(cancelInOutage().Variants), "without those on demand")
+	require.Len(t, cells(), 90+3*len(targets.Releases())+len(handoverCases())+len(cancelInOutage().Variants), "without those on demand")
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send"))
 	require.Equal(t, []string{"kill-mid-send/at-most-once"}, cells("kill-mid-send/at-most-once"))
 	require.Equal(t, []string{"lost-reply/idempotent-http"}, cells("lost-reply/idempotent-http"))

@@ -3,32 +3,38 @@ package scenarios
 import (
 	"time"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/runner"
 )
 
-const idempotentAPIName = "idempotent-api"
+const (
+	idempotentAPIName      = "idempotent-api"
+	idempotentAPICustomers = 300
+)
 
 // idempotentAPI kills senders and loses replies while the tickets go to an API that keeps one copy for each key. Every
-// attempt whose outcome is unknown is repeated, and no customer may get two copies.
+// attempt whose outcome is unknown is repeated, and each customer must get one copy.
 func idempotentAPI() runner.Scenario {
 	return runner.Scenario{
-		Name:       idempotentAPIName,
-		Title:      "notifyd is killed and replies are lost while it sends to an API with idempotency keys",
-		Proves:     []string{"AC3", "OB-01", "OB-04", "OB-05"},
-		Variants:   []runner.Variant{runner.IdempotentHTTP()},
-		System:     runner.FastSystem(),
-		Drawn:      drawIdempotentAPI,
-		FaultNames: []string{runner.FaultReplyLost, runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring},
-		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt"),
-		Expect:     45 * time.Second,
-		Cost:       0.4,
-		RunsEarly:  true,
+		Name:        idempotentAPIName,
+		Title:       "notifyd is killed and replies are lost while it sends to an API with idempotency keys",
+		Proves:      []string{"AC3", "OB-01", "OB-04", "OB-05"},
+		Variants:    []runner.Variant{runner.IdempotentHTTP()},
+		System:      runner.FastSystem(),
+		Minimums:    evidence.Minimums{Confirmed: idempotentAPICustomers},
+		DeliversAll: true,
+		Drawn:       drawIdempotentAPI,
+		FaultNames:  []string{runner.FaultReplyLost, runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring},
+		Checks:      append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt"),
+		Expect:      45 * time.Second,
+		Cost:        0.4,
+		RunsEarly:   true,
 	}
 }
 
 // drawIdempotentAPI has the sweeper off, because it would hide a message that a kill has lost.
 func drawIdempotentAPI(v runner.Variant, seed uint64) *runner.Schedule {
-	const customers, perSecond = 300, 12
+	const customers, perSecond = idempotentAPICustomers, 12
 	const load = customers / perSecond * time.Second
 	s := &runner.Schedule{
 		Seed: seed, Variant: v.Name(), NoSweeper: true,

@@ -85,6 +85,8 @@ type Scenario struct {
 	Serial           bool          // its variants never run beside each other
 	// ValidityChecks names the checks that a drawn schedule gets in addition to its own.
 	ValidityChecks []string
+	// DeliversAll holds a drawn schedule to this scenario's minimum of confirmed emails, and each of them must arrive.
+	DeliversAll bool
 	// SystemOf replaces System for one variant. May be nil.
 	SystemOf func(v Variant) System
 }
@@ -311,5 +313,9 @@ func (s Scenario) For(v Variant, seed uint64) Scenario {
 	drawn.Schedule = schedule
 	drawn.Title = s.Title
 	drawn.Checks = append(drawn.Checks, s.ValidityChecks...)
+	if s.DeliversAll {
+		drawn.Minimums.Confirmed = s.Minimums.Confirmed
+		drawn.Undelivered = nil
+	}
 	return drawn
 }

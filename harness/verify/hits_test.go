@@ -9,6 +9,7 @@ import (
 func TestHitsCountEachEmailUnderTheFaultThatItMet(t *testing.T) {
 	t.Parallel()
 	w := newWorld("at-least-once", "plain")
+	w.process("notifyd-2", "started")
 	w.mail("before").delivered()
 	w.mail("lost reply").confirmed().claimed("notifyd-1.w1").try(lost250).unclear().claimed("notifyd-1.w1").try().sent()
 	killed := w.mail("killed").confirmed().claimed("notifyd-1.w1").try(lost250)
