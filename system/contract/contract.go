@@ -97,8 +97,7 @@ func DecodeEvent(body []byte) (Event, error) {
 		return Event{}, fmt.Errorf("%w: %w", ErrUndecodable, err)
 	}
 	if err := e.Validate(); err != nil {
-		isNewer := e.Version > EventVersionChannels // and may need other fields
-		if !isNewer {
+		if e.Version <= EventVersion || e.hasKnownVersion() { // another version may need other fields
 			err = orMissing(err, body, "version", "event_type", "event_id", "dedupe_key", "booking_id", "generation")
 		}
 		return e, fmt.Errorf("%w: %w", ErrUndecodable, err)
@@ -106,9 +105,13 @@ func DecodeEvent(body []byte) (Event, error) {
 	return e, nil
 }
 
+func (e Event) hasKnownVersion() bool {
+	return e.Version == EventVersion || e.Version == EventVersionChannels && len(e.Channels) > 0
+}
+
 // Validate names the first field that makes the event unusable, or returns nil.
 func (e Event) Validate() error {
-	if e.Version != EventVersion && (e.Version != EventVersionChannels || len(e.Channels) == 0) {
+	if !e.hasKnownVersion() {
 		return fmt.Errorf("version %d is not supported, known are %d, and %d with channels", e.Version, EventVersion, EventVersionChannels)
 	}
 	if err := checkIDs(e.EventID, e.DedupeKey, e.BookingID, e.Generation); err != nil {

@@ -35,7 +35,7 @@ func TestTakeoverWaitsAfterFailover(t *testing.T) {
 	token := b.claim(id).Token
 	b.leaseRunsOut(id)
 
-	standby := startStandby(t, primary.Stack(t).Postgres(), pool.Config().ConnConfig.Database)
+	standby := startStandby(t, primary.Stack(t).Postgres(), pool)
 	s := bench{t, standby, New(standby, cfg)}
 	s.awaitTrue(`SELECT pg_postmaster_start_time() + $1::interval < now()`, lease)
 	require.NoError(t, standby.QueryRow(t.Context(), `SELECT pg_promote()`).Scan(new(bool)))
@@ -66,9 +66,9 @@ func (b bench) awaitTrue(sql string, args ...any) {
 	}, "%s", sql)
 }
 
-// startStandby copies the primary and follows it. It returns a pool of one of the copied
-// databases.
-func startStandby(t *testing.T, primary infra.Postgres, database string) *pgxpool.Pool {
+// startStandby copies the primary and follows it. It returns a pool of the copy of the
+// original's database.
+func startStandby(t *testing.T, primary infra.Postgres, original *pgxpool.Pool) *pgxpool.Pool {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "standby")
 	require.NoError(t, err)
@@ -94,14 +94,19 @@ func startStandby(t *testing.T, primary infra.Postgres, database string) *pgxpoo
 		"--write-recovery-conf", "--checkpoint", "fast", "--no-sync").Run())
 
 	// A standby must allow as many sessions as its primary.
+	asPrimary := func(name string) string {
+		var value string
+		require.NoError(t, original.QueryRow(t.Context(), `SELECT current_setting($1)`, name).Scan(&value))
+		return name + "=" + value
+	}
 	postgres := run(context.WithoutCancel(t.Context()), "postgres", "-D", data, "-c", "listen_addresses=", "-c", "unix_socket_directories="+dir, "-c", "port=5432",
-		"-c", "max_connections=300", "-c", "max_wal_senders=32", "-c", "log_min_messages=panic")
+		"-c", asPrimary("max_connections"), "-c", asPrimary("max_wal_senders"), "-c", "log_min_messages=panic")
 	require.NoError(t, postgres.Start())
 	t.Cleanup(func() {
 		require.NoError(t, postgres.Process.Signal(syscall.SIGQUIT))
 		_ = postgres.Wait() // it tells that it was stopped at once
 	})
-	cfg, err := pgxpool.ParseConfig(primary.URL(database))
+	cfg, err := pgxpool.ParseConfig(primary.URL(original.Config().ConnConfig.Database))
 	require.NoError(t, err)
 	cfg.ConnConfig.Host, cfg.ConnConfig.Port = dir, 5432
 	pool, err := pgxpool.NewWithConfig(t.Context(), cfg)
