@@ -333,13 +333,7 @@ func (p *progress) line(format string, args ...any) {
 	p.lineLocked(format, args...)
 }
 
-// detail prints a line under --verbose.
-func (p *progress) detail(format string, args ...any) {
-	if p.verbose {
-		p.line(format, args...)
-	}
-}
-
+// detailLocked prints a line under --verbose.
 func (p *progress) detailLocked(format string, args ...any) {
 	if p.verbose {
 		p.lineLocked(format, args...)

@@ -32,7 +32,7 @@ func (s *Search) noteRun(folder string, schedule runner.Schedule, result summary
 	run := summary.SearchRun{
 		Schedule: folder, Target: Target(schedule), Variant: schedule.Variant, Verdict: result.Verdict,
 		LogReader: schedule.Reconcile == runner.ByPostfixLog, LightServers: s.runsOnLightServers(schedule),
-		Seconds:   result.Seconds, Outcomes: result.Outcomes.Plus(result.Marketing),
+		Seconds: result.Seconds, Outcomes: result.Outcomes.Plus(result.Marketing),
 	}
 	for _, f := range schedule.Faults {
 		run.Faults = append(run.Faults, f.Name)

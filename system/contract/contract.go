@@ -106,7 +106,10 @@ func DecodeEvent(body []byte) (Event, error) {
 }
 
 func (e Event) hasKnownVersion() bool {
-	return e.Version == EventVersion || e.Version == EventVersionChannels && len(e.Channels) > 0
+	if e.Version == EventVersionChannels {
+		return len(e.Channels) > 0
+	}
+	return e.Version == EventVersion
 }
 
 // Validate names the first field that makes the event unusable, or returns nil.

@@ -43,8 +43,6 @@ const (
 	flagSuffix = `(flag|count|at|on|date|time)?`
 )
 
-func isReason(cell string) bool { return reasonIn(cell) != "" }
-
 // reasonOf returns the strongest reason that a row names, or "". A bounce beside a column such as Unsubscribed is
 // the reader's own wish too, and must not be lifted with the bounces.
 func reasonOf(statuses []status) delivery.SuppressionReason {
