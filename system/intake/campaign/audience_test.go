@@ -35,6 +35,7 @@ func TestImportNeverTakesASubscriber(t *testing.T) {
 		{"Mailing permission", "A", "B", false},
 		{"SMS Status", "unsubscribed", "unsubscribed", false},
 		{"Do not email", "", "x", false},
+		{"deactivated", "0", "1710000000", false},
 		{"Uutiskirje", "1", "0", false},
 		{"Weekly", "TRUE", "FALSE", false},
 	} {
@@ -160,6 +161,7 @@ func TestImportJudgesAColumnByItsLastRowToo(t *testing.T) {
 		{"Spam Complaint", "", "x", false},
 		{"bounce_count", "0", "3", false},
 		{"left_at", "", "2026-01-02", false},
+		{"deactivated", "", "03.02.2026 10:00", false},
 		{"Group", "", "gone", false},
 	} {
 		for _, list := range []string{

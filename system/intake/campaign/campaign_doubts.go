@@ -95,6 +95,8 @@ func (g gate) doubt(c *column) string {
 		return "has a refusal that is not understood"
 	case c.all(isFlag) && !every(c.values, isPlace) && (len(c.unclear) > 0 || c.empty > 0):
 		return "has yes and no"
+	case g.kind == plainStatusColumn && c.all(isNumber) && len(c.unclear) > 0:
+		return "has codes, which are not understood"
 	}
 	return ""
 }
@@ -108,6 +110,8 @@ func (a *audience) doubtOfUnused(c *column) string {
 		return ""
 	case c.refusal != "":
 		return "has a refusal"
+	case matches(deactivatedColumn)(c.name) && c.any(isMark):
+		return "may mark those who have left"
 	case c.isCount():
 		return ""
 	case matches(consentHint, receivingHint)(c.name) && !a.isDetail(c):

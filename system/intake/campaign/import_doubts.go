@@ -30,7 +30,7 @@ var (
 func (c *column) looksLikeStatus(beside []string) bool {
 	k := key(c.name[strings.LastIndex(strings.TrimRight(c.name, "."), ".")+1:]) // of a nested member
 	marksSome := c.any(isMark) && (c.empty > 0 || !c.all(isMark))
-	if matches(bouncedColumn, complainedColumn)(k) && marksSome {
+	if matches(bouncedColumn, complainedColumn, deactivatedColumn)(k) && marksSome {
 		return true
 	}
 	if f, _ := fieldOf(k, Request{}); f != unused || noStatus.MatchString(k) {
@@ -134,7 +134,7 @@ func secondOpinion(column string) statusReader {
 	switch kind := kindOf(column); {
 	case kind != unrelatedColumn:
 		read = importReader(kind)
-	case matches(endColumn, bouncedColumn, complainedColumn)(column):
+	case matches(endColumn, bouncedColumn, complainedColumn, deactivatedColumn)(column):
 		read = readOptOutTime
 	case matches(reasonColumn, originColumn)(column):
 		read = byReason

@@ -67,6 +67,10 @@ var (
 	marketingSuffix = regexp.MustCompile(`(?i):\s*(marketing|newsletter|promotion)[^:]*$`)
 )
 
+// deactivatedColumn marks, by a yes or a time, the records that are out of use. Some products so mark an unsubscribe.
+var deactivatedColumn = oneOf(`(date|is)?(deactivated|inactive|disabled|deleted|removed|archived|blocked|banned|suspended|erased|anonymi[sz]ed)(at|on|date|time|since)?
+	(deaktiviert|geloscht|gesperrt|archiviert)(am|seit)?`)
+
 // topic is a word for what a recipient agrees to. It names no other channel, such as SMS, calls or postal mail.
 const topic = `(all|bulk|global|emails?|marketing|newsletters?|promotions|promotional)`
 
