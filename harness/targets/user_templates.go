@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"html"
+	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -52,11 +54,15 @@ func ReadUserTemplates(folder string) (UserTemplates, error) {
 			return UserTemplates{}, err
 		}
 		t.files[file] = content
-		if name != "" {
-			t.Names = append(t.Names, name)
-			text := string(textfile.Decode(content))
-			wording.WriteString(text + "\n" + html.UnescapeString(text) + "\n")
+		if name == "" {
+			continue
 		}
+		if isShared := strings.HasPrefix(file, "_"); !isShared {
+			t.Names = append(t.Names, name)
+		}
+		text := string(textfile.Decode(content))
+		wording.WriteString(text + "\n" + html.UnescapeString(text) + "\n")
+		t.readImages(folder, text)
 	}
 	if len(t.Names) == 0 {
 		return UserTemplates{}, fmt.Errorf("%s has no file with a name such as reset.en.txt", folder)
@@ -65,6 +71,27 @@ func ReadUserTemplates(folder string) (UserTemplates, error) {
 	t.Names = slices.Compact(t.Names)
 	t.Words = evidence.Words(wording.String())
 	return t, nil
+}
+
+var srcAttribute = regexp.MustCompile(`(?i)\bsrc\s*=\s*("[^"]*"|'[^']*'|[^\s"'>]+)`)
+
+// readImages keeps the files of the folder that a src in the text names. If one cannot be read, the system says so.
+func (t UserTemplates) readImages(folder, text string) {
+	root, err := os.OpenRoot(folder)
+	if err != nil {
+		return
+	}
+	defer func() { _ = root.Close() }() // only read
+	for _, match := range srcAttribute.FindAllStringSubmatch(text, -1) {
+		file := html.UnescapeString(strings.Trim(match[1], "\"' \t\r\n"))
+		if decoded, err := url.PathUnescape(file); err == nil {
+			file = decoded
+		}
+		file = filepath.Clean(file)
+		if content, err := root.ReadFile(file); err == nil {
+			t.files[file] = content
+		}
+	}
 }
 
 // templateOf returns the [evidence.Email.Template] of a file NAME.LOCALE.EXTENSION, and "" for a file that is no template.
@@ -89,7 +116,8 @@ func templateOf(file string) string {
 func (t UserTemplates) writeTo(folder string) error {
 	var errs []error
 	for file, content := range t.files {
-		errs = append(errs, os.WriteFile(filepath.Join(folder, file), content, 0o644))
+		path := filepath.Join(folder, file)
+		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, content, 0o644))
 	}
 	return errors.Join(errs...)
 }

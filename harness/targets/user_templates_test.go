@@ -48,6 +48,26 @@ func TestTheUsersTemplatesLieBesideThoseOfTheHarness(t *testing.T) {
 	require.ErrorContains(t, err, "rename the file")
 }
 
+func TestTheUsersLayoutComesWithItsImages(t *testing.T) {
+	t.Parallel()
+	folder := folderOf(t, map[string]string{
+		"reset.en.txt": `{{define "subject"}}Hi{{end}}{{define "body"}}Thanks{{end}}`, "reset.en.html": `{{template "layout" .}}`,
+		"_layout.html": `{{define "layout"}}<img src="./images/our%20logo.gif">Imprint{{end}}`, "unused.gif": "GIF89a",
+	})
+	require.NoError(t, os.Mkdir(filepath.Join(folder, "images"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(folder, "images", "our logo.gif"), []byte("GIF89a"), 0o600))
+	own, err := ReadUserTemplates(folder)
+	require.NoError(t, err)
+	require.Equal(t, []string{"reset"}, own.Names)
+	require.Contains(t, own.Words, "imprint")
+
+	cfg := PipelineConfig{LogDir: t.TempDir(), UserTemplates: own}
+	require.NoError(t, cfg.writeTemplates())
+	require.NoFileExists(t, filepath.Join(cfg.templateDir(), "unused.gif"))
+	_, err = mail.LoadTemplates(cfg.templateDir())
+	require.NoError(t, err)
+}
+
 func TestANotificationAsksForTheUsersMessageAsWritten(t *testing.T) {
 	t.Parallel()
 	const message = `"template":"refund","locale":"de","data":{"items":[{"what":"Zoë's map"}],"total":19.90},` +

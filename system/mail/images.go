@@ -67,6 +67,31 @@ func splitImages(files []file, markup string) (images, attached []file) {
 	return images, attached
 }
 
+// withFolderImages attaches each image of the folder whose mark was rendered. Its id is one that no other image and no
+// cid: URL has, so that a request can neither replace it nor show it elsewhere.
+func (p parts) withFolderImages() parts {
+	if len(p.folderImages) == 0 {
+		return p
+	}
+	taken := map[string]bool{} // the request's images are among these
+	for _, id := range referencedIDs(p.markup) {
+		taken[strings.ToLower(id)] = true
+	}
+	for _, image := range p.folderImages {
+		if !strings.Contains(p.markup, image.mark) {
+			continue
+		}
+		f := image.file
+		for n := 2; taken[f.ContentID]; n++ {
+			f.ContentID = fmt.Sprintf("%d.%s", n, image.ContentID)
+		}
+		taken[f.ContentID] = true
+		p.markup = strings.ReplaceAll(p.markup, image.mark, "cid:"+f.ContentID)
+		p.images = append(p.images, f)
+	}
+	return p
+}
+
 // html writes the HTML part; with inline images, as the root of a multipart/related (RFC 2387).
 func (w *mimeWriter) html(p parts, id string) {
 	if len(p.images) == 0 {

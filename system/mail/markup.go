@@ -22,9 +22,13 @@ import (
 // before has named. Most files need one round.
 func (r rules) parseMarkup(f templateFile, text *texttemplate.Template) (*htmltemplate.Template, error) {
 	if text.Tree == nil || parse.IsEmptyTree(text.Root) {
-		return nil, fmt.Errorf("%s:1: shows nothing; write the HTML without a {{define}} around it, or remove the file", f.path)
+		return nil, fmt.Errorf(`%s:1: shows nothing; write the HTML without a {{define}} around it, `+
+			`call a layout with {{template "layout" .}}, or remove the file. %s`, f.path, ifShared)
 	}
 	trees := treesOf(text)
+	if err := checkPathsAreWhole(trees); err != nil {
+		return nil, err
+	}
 	for {
 		markup, err := r.escape(f, trees)
 		if err != nil {
@@ -35,9 +39,10 @@ func (r rules) parseMarkup(f templateFile, text *texttemplate.Template) (*htmlte
 			continue
 		}
 		actions := actionNames(text)
+		inText := lineBreakFunc(f)
 		for _, t := range markup.Templates() {
 			eachNode(t.Tree.Root, unmaskMarkup)
-			fitToContext(t.Tree.Root, f.source, actions)
+			fitToContext(t.Tree.Root, f.sourceOf(t.Tree), inText, actions[t.Tree.ParseName])
 		}
 		return markup, nil
 	}
@@ -65,9 +70,18 @@ func (r rules) escape(f templateFile, trees map[string]*parse.Tree) (*htmltempla
 	case !ok:
 		return markup, nil
 	case bad.ErrorCode == htmltemplate.ErrEndContext:
-		return nil, fmt.Errorf("%s:%d: the file ends inside a tag, a quotation or a comment", f.path, 1+strings.Count(strings.TrimRight(f.source, "\n"), "\n"))
+		return nil, endsInside(f)
 	}
 	return nil, plainError(bad)
+}
+
+func endsInside(f templateFile) error {
+	lastLine := 1 + strings.Count(strings.TrimRight(f.source, "\n"), "\n")
+	err := fmt.Errorf("%s:%d: the file ends inside a tag, a quotation or a comment", f.path, lastLine)
+	if len(f.sharedSources) > 0 {
+		return fmt.Errorf("%w, which may begin in %s", err, strings.Join(f.sharedPaths(), " or "))
+	}
+	return err
 }
 
 // privateCopies returns the trees that html/template has copied, by the names of the copies.

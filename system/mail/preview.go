@@ -2,8 +2,10 @@ package mail
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"mailproof/system/contract"
 )
@@ -11,9 +13,13 @@ import (
 // Content is what a reader sees of an email. HTML is empty for a template that has none.
 type Content struct{ Subject, Text, HTML string }
 
-// Content renders the words of an email, without headers.
+// Content renders the words of an email, without headers. The images of the folder are data: URLs, which a browser shows.
 func (r *Renderer) Content(in Rendering) (Content, error) {
 	p, err := r.parts(in)
+	for _, image := range p.folderImages {
+		dataURL := "data:" + image.ContentType + ";base64," + base64.StdEncoding.EncodeToString(image.Content)
+		p.markup = strings.ReplaceAll(p.markup, image.mark, dataURL)
+	}
 	return Content{Subject: p.subject, Text: p.text, HTML: p.markup}, err
 }
 

@@ -146,7 +146,7 @@ func (r *Renderer) body(in Rendering, compose func(Rendering, parts) ([]byte, er
 		return []byte(p.text), nil
 	}
 	p.images, p.files = splitImages(p.files, p.markup)
-	return compose(in, p)
+	return compose(in, p.withFolderImages())
 }
 
 // parts are the results of the templates. They are the same for every transport.
@@ -154,6 +154,8 @@ type parts struct {
 	name, subject, text, markup string
 	unsubscribe                 string // "" unless it is a marketing email
 	extras
+
+	folderImages []folderImage // those whose marks markup may have
 }
 
 func (r *Renderer) parts(in Rendering) (parts, error) {
@@ -177,6 +179,7 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 		p, err = r.executeShortened(tr, in, err)
 	}
 	p.name, p.unsubscribe = name, unsubscribe
+	p.folderImages = tr.images
 	if err == nil && in.ResendNote {
 		locale, _ := r.templates.of(in.Channel).Locale(in.Template, in.WantedLocale())
 		p = tr.withNote(p, locale)

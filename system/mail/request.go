@@ -63,7 +63,9 @@ func (t *Templates) withoutFolder(name string, err error) error {
 	text := err.Error()
 	for _, tr := range t.all()[name] {
 		for _, f := range tr.files {
-			text = strings.ReplaceAll(text, f.path, filepath.Base(f.path))
+			for _, path := range append([]string{f.path}, f.sharedPaths...) {
+				text = strings.ReplaceAll(text, path, filepath.Base(path))
+			}
 		}
 	}
 	return errors.New(text)

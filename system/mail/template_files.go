@@ -1,15 +1,18 @@
 package mail
 
 import (
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"text/template/parse"
 	"unicode/utf8"
 
 	"mailproof/internal/textfile"
@@ -20,15 +23,52 @@ var templateFiles embed.FS
 
 const maxTemplateFile = 512 << 10 // bytes
 
-// templateFile is one file named <template>.<locale>.txt, .html or .sms.
+// templateFile is one file named <template>.<locale>.txt, .html or .sms, or a shared one: see [sharedPrefix].
 type templateFile struct {
 	path               string // as errors show it
 	template, locale   string
 	html, sms, builtIn bool
 	source             string
+	sharedSources      map[string]string // of the shared files that it uses, by path: see [link]
 }
 
-var templateFileName = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9_-]{0,99})\.([A-Za-z]{2,3}(?:[-_][A-Za-z0-9]{2,8})*)$`)
+const localeInName = `\.([A-Za-z]{2,3}(?:[-_][A-Za-z0-9]{2,8})*)`
+
+var (
+	templateFileName = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9_-]{0,99})` + localeInName + `$`)
+	sharedFileName   = regexp.MustCompile(`^(` + sharedPrefix + `[A-Za-z0-9_-]{1,99})(?:` + localeInName + `)?$`)
+)
+
+// ifShared ends the error about a file that may be meant as a layout.
+const ifShared = "If other templates are to use it, begin its name with " + sharedPrefix
+
+func (f templateFile) isShared() bool { return strings.HasPrefix(f.template, sharedPrefix) }
+
+// kind is the usual extension of the file.
+func (f templateFile) kind() string {
+	switch {
+	case f.html:
+		return "html"
+	case f.sms:
+		return "sms"
+	}
+	return "txt"
+}
+
+// entries are the names of the parts of a template's file that are rendered.
+func (f templateFile) entries() []string {
+	if f.html || f.sms {
+		return []string{f.path}
+	}
+	return []string{"subject", "body"}
+}
+
+// sourceOf returns the text in which the positions of a tree lie.
+func (f templateFile) sourceOf(tree *parse.Tree) string {
+	return cmp.Or(f.sharedSources[tree.ParseName], f.source)
+}
+
+func (f templateFile) sharedPaths() []string { return slices.Sorted(maps.Keys(f.sharedSources)) }
 
 // readTemplateFiles reads the top of a folder, which errors call shownAs.
 func readTemplateFiles(folder fs.FS, shownAs string) (files []templateFile, err error) {
@@ -49,7 +89,7 @@ func readTemplateFiles(folder fs.FS, shownAs string) (files []templateFile, err 
 		}
 		files = append(files, f)
 	}
-	if len(files) == 0 {
+	if !slices.ContainsFunc(files, func(f templateFile) bool { return !f.isShared() }) {
 		return nil, fmt.Errorf("%s: has no file with a name such as reset.en.txt; folders inside it are not read", shownAs)
 	}
 	return files, errors.Join(problems...)
@@ -73,7 +113,11 @@ func readTemplateFile(folder fs.FS, name, shownAs string) (templateFile, error) 
 	f := templateFile{path: shownAs, html: strings.HasPrefix(strings.ToLower(ext), "htm"), sms: strings.EqualFold(ext, "sms")}
 	parts := templateFileName.FindStringSubmatch(stem)
 	if parts == nil {
-		return f, fmt.Errorf("%s: the name must be TEMPLATE.LOCALE.%s, such as reset.en.%[2]s; rename the file or remove it", f.path, ext)
+		parts = sharedFileName.FindStringSubmatch(stem)
+	}
+	if parts == nil {
+		return f, fmt.Errorf("%s: the name must be TEMPLATE.LOCALE.%s, such as reset.en.%[2]s, or for a shared file such as "+
+			"%[3]slayout.%[2]s or %[3]sfooter.en.%[2]s; rename the file or remove it", f.path, ext, sharedPrefix)
 	}
 	f.template, f.locale = parts[1], localeTag(parts[2])
 	info, err := fs.Stat(folder, name) // follows links: each file of a ConfigMap is one

@@ -14,6 +14,8 @@ type parsedFile struct {
 	fields   map[string]string // where each field is first read: file, line and column
 	builtIn  bool
 	readsAll bool // the data is used as a whole, so fields may be incomplete
+
+	sharedPaths []string // of the shared files that it uses
 }
 
 // scope says whether "." and "$" are the whole data.
@@ -21,7 +23,8 @@ type scope struct{ dot, dollar bool }
 
 type inspector struct {
 	parsedFile
-	file    *texttemplate.Template
+	file    *texttemplate.Template // has all that it calls: see [link]
+	tree    *parse.Tree            // the one that is walked
 	visited map[string]bool
 	err     error
 }
@@ -29,15 +32,19 @@ type inspector struct {
 func inspect(file *texttemplate.Template, entries []string) (parsedFile, error) {
 	in := inspector{parsedFile: parsedFile{path: file.Name(), fields: map[string]string{}}, file: file, visited: map[string]bool{}}
 	for _, name := range entries {
-		in.walk(file.Lookup(name).Root, scope{true, true})
+		in.enter(name, scope{true, true})
 	}
 	return in.parsedFile, in.err
 }
 
-func (in *inspector) place(n parse.Node) string {
-	place, _ := in.file.ErrorContext(n)
-	return place
+func (in *inspector) enter(name string, s scope) {
+	caller := in.tree
+	in.tree = in.file.Lookup(name).Tree
+	in.walk(in.tree.Root, s)
+	in.tree = caller
 }
+
+func (in *inspector) place(n parse.Node) string { return placeOf(in.tree, n) }
 
 func (in *inspector) reads(field string, n parse.Node) {
 	in.fields[field] = cmp.Or(in.fields[field], in.place(n))
@@ -104,14 +111,12 @@ func (in *inspector) call(n *parse.TemplateNode, s scope) {
 	if !whole {
 		in.walk(n.Pipe, s)
 	}
-	called, visit := in.file.Lookup(n.Name), fmt.Sprint(whole, n.Name)
-	if called == nil {
-		in.err = cmp.Or(in.err, fmt.Errorf("%s: this file has no {{define %q}}", in.place(n), n.Name))
-	} else if n.Pipe == nil && needsData(in.file, n.Name, in.visited) {
+	visit := fmt.Sprint(whole, n.Name)
+	if n.Pipe == nil && needsData(in.file, n.Name, in.visited) {
 		in.err = cmp.Or(in.err, fmt.Errorf("%s: %q gets no fields; write {{template %[2]q .}}", in.place(n), n.Name))
 	} else if !in.visited[visit] {
 		in.visited[visit] = true
-		in.walk(called.Root, scope{whole, whole})
+		in.enter(n.Name, scope{whole, whole})
 	}
 }
 
@@ -121,6 +126,6 @@ func needsData(file *texttemplate.Template, name string, visited map[string]bool
 	}
 	visited["without data "+name] = true
 	in := inspector{parsedFile: parsedFile{fields: map[string]string{}}, file: file, visited: maps.Clone(visited)}
-	in.walk(file.Lookup(name).Root, scope{true, true})
+	in.enter(name, scope{true, true})
 	return in.readsAll || len(in.fields) > 0
 }

@@ -1,7 +1,9 @@
 package mail
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 const (
 	noSchemeAdvice      = "has no scheme, so it leads nowhere in an email; begin it with https://"
 	beginsWithoutScheme = "begins a link and " + noSchemeAdvice
+	noFileAdvice        = noSchemeAdvice + `, or attach a file with <img src="PATH">, whose src has no action`
 )
 
 // These patterns end where a URL begins.
@@ -24,13 +27,13 @@ const (
 var (
 	// fixedURLs have the text with which a URL of an HTML file begins, and then [notText] if an action follows.
 	fixedURLs = []struct {
-		what    string
-		pattern *regexp.Regexp
+		what, advice string
+		pattern      *regexp.Regexp
 	}{
-		{"link", regexp.MustCompile(`(?i)<(?:a|area|v:\w+)\s(?:[^<>]*\s)?href` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
-		{"image", regexp.MustCompile(`(?i)<(?:img|source|video|v:\w+)\s(?:[^<>]*\s)?src` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
-		{"image", regexp.MustCompile(`(?i)<\w+\s(?:[^<>]*\s)?(?:srcset|background|poster)` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
-		{"image", regexp.MustCompile(`(?i)` + cssImageOpens + `([^"'\s)&\x00][^"'\s)\x00]*\x00?)`)},
+		{"link", noSchemeAdvice, regexp.MustCompile(`(?i)<(?:a|area|v:\w+)\s(?:[^<>]*\s)?href` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
+		{"image", noFileAdvice, regexp.MustCompile(`(?i)<(?:img|source|video|v:\w+)\s(?:[^<>]*\s)?src` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
+		{"image", noFileAdvice, regexp.MustCompile(`(?i)<\w+\s(?:[^<>]*\s)?(?:srcset|background|poster)` + valueOpens + `([^"'\s>\x00]+\x00?)`)},
+		{"image", noFileAdvice, regexp.MustCompile(`(?i)` + cssImageOpens + `([^"'\s)&\x00][^"'\s)\x00]*\x00?)`)},
 	}
 	// goodStart is a scheme, the beginning of one, or a place in the email.
 	goodStart = regexp.MustCompile(`^(#|[A-Za-z][A-Za-z0-9+.-]*(:|&#58;)|[A-Za-z]+\x00)`)
@@ -42,6 +45,8 @@ var (
 	// pathSegment ends the text before a value in a path.
 	pathSegment  = regexp.MustCompile(`/[^\s"'?#=&<>{}]*$`)
 	encodedTwice = regexp.MustCompile(`%25|%2b`)
+	// imagePath begins a text.
+	imagePath = regexp.MustCompile(`(?i)^\s*[^\s"':#<>]+\.(png|jpe?g|gif)\b`)
 )
 
 // linksWithoutScheme checks the links and images whose URLs begin in the [literalText] of an HTML file.
@@ -49,18 +54,50 @@ func linksWithoutScheme(f templateFile, text string) (problems []string) {
 	for _, fixed := range fixedURLs {
 		for _, at := range fixed.pattern.FindAllStringSubmatchIndex(text, -1) {
 			link := text[at[2]:at[3]]
-			if goodStart.MatchString(link) || len(leftoversInLine(`href="`+link)) > 0 {
+			if !lacksScheme(link) {
 				continue
 			}
 			line := 1 + strings.Count(text[:at[2]], "\n")
-			problems = append(problems, fmt.Sprintf("%s:%d: the %s %s %s", f.path, line, fixed.what, shown(link), noSchemeAdvice))
+			problems = append(problems, fmt.Sprintf("%s:%d: the %s %s %s", f.path, line, fixed.what, shown(link), fixed.advice))
 		}
 	}
 	return problems
 }
 
-// findLinkStarts notes each action whose value begins a link or the URL of an image. atStart says whether the list itself does, and the
-// result whether what follows it does.
+// lacksScheme is false for a placeholder, which has an error of its own.
+func lacksScheme(link string) bool {
+	return !goodStart.MatchString(link) && len(leftoversInLine(`href="`+link)) == 0
+}
+
+// checkPathsAreWhole refuses the path of an image that a condition or a call puts into an attribute, as in
+// src="{{if .vip}}gold.png{{end}}". No file would be attached for it.
+func checkPathsAreWhole(trees map[string]*parse.Tree) error {
+	var problems []error
+	beginsURL := map[string]bool{} // by the name of a tree
+	var check func(tree *parse.Tree, atStart bool)
+	check = func(tree *parse.Tree, atStart bool) {
+		starts := map[parse.Pos]bool{}
+		findLinkStarts(tree.Root, atStart, starts)
+		eachNode(tree.Root, func(n *parse.TextNode) {
+			if path := imagePath.Find(n.Text); starts[n.Pos] && path != nil {
+				problems = append(problems, fmt.Errorf("%s: the image %s %s", placeOf(tree, n), shown(string(path)), noFileAdvice))
+			}
+		})
+		eachNode(tree.Root, func(call *parse.TemplateNode) {
+			if starts[call.Pos] && trees[call.Name] != nil && !beginsURL[call.Name] {
+				beginsURL[call.Name] = true
+				check(trees[call.Name], true)
+			}
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(trees)) {
+		check(trees[name], false)
+	}
+	return errors.Join(problems...)
+}
+
+// findLinkStarts notes each action, text and call that begins a link or the URL of an image. atStart says whether the list itself
+// does, and the result whether what follows it does.
 func findLinkStarts(nodes *parse.ListNode, atStart bool, starts map[parse.Pos]bool) bool {
 	if nodes == nil {
 		return atStart
@@ -72,6 +109,7 @@ func findLinkStarts(nodes *parse.ListNode, atStart bool, starts map[parse.Pos]bo
 	for i, node := range nodes.Nodes {
 		switch n := node.(type) {
 		case *parse.TextNode:
+			starts[n.Pos] = atStart
 			atStart = urlOpens.Match(n.Text)
 		case *parse.IfNode:
 			atStart = branch(n.BranchNode)
@@ -81,6 +119,7 @@ func findLinkStarts(nodes *parse.ListNode, atStart bool, starts map[parse.Pos]bo
 			atStart = false
 			branch(n.BranchNode)
 		case *parse.TemplateNode:
+			starts[n.Pos] = atStart
 			atStart = false
 		case *parse.ActionNode:
 			if len(n.Pipe.Decl) == 0 {

@@ -50,6 +50,14 @@ func childrenOf(node parse.Node) (children []parse.Node) {
 	return children
 }
 
+// placeOf returns the file, the line and the column of a node of a tree.
+func placeOf(tree *parse.Tree, n parse.Node) string {
+	place, _ := tree.ErrorContext(n)
+	return place
+}
+
+func startOf(tree *parse.Tree) string { return placeOf(tree, tree.Root) }
+
 func stringNode(pos parse.Pos, text string) *parse.StringNode {
 	return &parse.StringNode{NodeType: parse.NodeString, Pos: pos, Quoted: strconv.Quote(text), Text: text}
 }

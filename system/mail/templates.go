@@ -44,6 +44,13 @@ func LoadTemplatesWithFallback(folder, locale string) (*Templates, error) {
 	return loadTemplates(folder, fallback)
 }
 
+// commonParts are what a folder has for all of its templates.
+type commonParts struct {
+	schemes, declared []string
+	shared            definitions
+	images            imageFolder
+}
+
 func loadTemplates(folder, fallback string) (*Templates, error) {
 	files, err := chooseFiles(folder)
 	if err != nil {
@@ -59,12 +66,23 @@ func loadTemplates(folder, fallback string) (*Templates, error) {
 	}
 	t := &Templates{byName: map[string]map[string]*translation{}, fallback: fallback, declared: declared}
 	t.sms = &Templates{byName: map[string]map[string]*translation{}, fallback: fallback}
-	var problems []error
-	for _, f := range files {
+	c := commonParts{schemes: schemes, declared: declared, shared: definitions{}, images: imageFolder{folder, map[string]folderImage{}}}
+	var problems, ofShared []error
+	for i, f := range files {
+		files[i].source, err = c.images.mark(f, declared)
+		problems = append(problems, err)
+		if f.isShared() {
+			ofShared = append(ofShared, c.shared.add(files[i], declared))
+		}
+	}
+	if err := errors.Join(ofShared...); err != nil { // each template would miss its definitions
+		return nil, errors.Join(append(problems, err)...)
+	}
+	for _, f := range slices.DeleteFunc(files, templateFile.isShared) {
 		if f.sms {
-			problems = append(problems, t.sms.add(f, schemes, declared))
+			problems = append(problems, t.sms.add(f, c))
 		} else {
-			problems = append(problems, t.add(f, schemes, declared))
+			problems = append(problems, t.add(f, c))
 		}
 	}
 	if err := errors.Join(problems...); err != nil {
@@ -127,7 +145,7 @@ func chooseFiles(folder string) ([]templateFile, error) {
 	return append(files, own...), err
 }
 
-func (t *Templates) add(f templateFile, schemes, declared []string) error {
+func (t *Templates) add(f templateFile, c commonParts) error {
 	loose := func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "-")) }
 	for name := range t.byName {
 		if name != f.template && loose(name) == loose(f.template) {
@@ -138,18 +156,23 @@ func (t *Templates) add(f templateFile, schemes, declared []string) error {
 		t.byName[f.template] = map[string]*translation{}
 	}
 	locales := t.byName[f.template]
-	locales[f.locale] = cmp.Or(locales[f.locale], newTranslation(schemes))
-	if err := locales[f.locale].parse(f); err != nil {
+	tr := cmp.Or(locales[f.locale], newTranslation(c.schemes))
+	locales[f.locale] = tr
+	err := tr.parse(f, c.shared)
+	if err != nil {
 		return err
 	}
-	return errors.Join(checkLiteralText(f, declared), locales[f.locale].lenient.parse(f))
+	if f.html {
+		tr.images, err = c.images.namedBy(tr.markup)
+	}
+	return errors.Join(err, checkLiteralText(f, c.declared), tr.lenient.parse(f, c.shared))
 }
 
 // checkAtStart finds what would make every email of a template fail. The fields of a ticket are
 // known, so it is rendered with all of them and with none.
 func checkAtStart(name string, tr *translation, campaign bool) error {
 	if tr.text == nil {
-		return fmt.Errorf("%s: needs a .txt file of the same name, which has the subject and the plain text", tr.files[0].path)
+		return fmt.Errorf("%s: needs a .txt file of the same name, which has the subject and the plain text. %s", tr.files[0].path, ifShared)
 	}
 	if campaign {
 		return checkUnsubscribe(tr)
@@ -180,9 +203,15 @@ func checkAtStart(name string, tr *translation, campaign bool) error {
 }
 
 func checkUnsubscribe(tr *translation) error {
+	because := ""
+	for _, f := range tr.files {
+		if place := f.fields[fieldUnsubscribe]; place != "" {
+			because = "; it is one because of " + place
+		}
+	}
 	for _, f := range tr.files {
 		if f.fields[fieldUnsubscribe] == "" {
-			return fmt.Errorf("%s: must show {{.%s}}, as each file of a campaign's template must", f.path, fieldUnsubscribe)
+			return fmt.Errorf("%s: must show {{.%s}}, as each file of a campaign's template must%s", f.path, fieldUnsubscribe, because)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@
 //	mailcmd    the commands that notifyd and monolithd share, such as dlq, trace and erase
 //	outboxcmd  the command "outbox"
 //	parkedcmd  the command "parked"
+//	previewcmd the command "preview"
 //	offsets    shows and moves the Kafka offsets of notifyd's consumer group
 //
 // They guarantee:

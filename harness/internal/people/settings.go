@@ -121,7 +121,7 @@ func ChangeSettings(ctx context.Context, p *Person) {
 	}
 	p.expect(ctx, p.offline(right, "config"), done("Shop, Inc."))
 	if !p.pipeline() {
-		return // monolithd reads templates with the same code, and has no preview
+		return // monolithd reads templates and previews them with the same code
 	}
 	for _, wrong := range wrongTemplates() {
 		name, _, _ := strings.Cut(wrong.name, ".")

@@ -22,6 +22,7 @@ import (
 	"mailproof/system/notify"
 	"mailproof/system/notify/config"
 	"mailproof/system/ops/mailcmd"
+	"mailproof/system/ops/previewcmd"
 	"mailproof/system/outcome/bounce"
 	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/logging"
@@ -82,7 +83,7 @@ func command(out io.Writer) *cobra.Command {
 	}
 	root.AddCommand(
 		campaignCommand(out), outboxCommand(out), offsetsCommand(out), parkedCommand(out),
-		previewCommand(out), suppressionsCommand(out), bounce.Command("notifyd"),
+		previewcmd.Command("notifyd", out), suppressionsCommand(out), bounce.Command("notifyd"),
 		&cobra.Command{
 			Use: "run", Short: "Run the service (the same as notifyd without a command)", Args: cobra.NoArgs,
 			RunE: root.RunE,

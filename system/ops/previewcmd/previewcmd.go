@@ -1,4 +1,5 @@
-package main
+// Package previewcmd has the command "preview" of notifyd and monolithd, which checks and shows templates.
+package previewcmd
 
 import (
 	"cmp"
@@ -13,25 +14,32 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/mail"
-	"mailproof/system/notify/config"
 )
 
-type preview struct{ folder, locale, data, format, channel string }
+// unsubscribeVariable is notifyd's, because only that sends campaigns.
+const unsubscribeVariable = "NOTIFYD_UNSUBSCRIBE_URL"
 
-func previewCommand(out io.Writer) *cobra.Command {
-	var p preview
+type preview struct {
+	program                               string
+	folder, locale, data, format, channel string
+}
+
+// Command returns "preview" for notifyd or monolithd. It reads the variables of that program, and writes its result to out.
+func Command(program string, out io.Writer) *cobra.Command {
+	p := preview{program: program}
+	names := strings.NewReplacer("$program", program, "$PROGRAM", strings.ToUpper(program))
 	cmd := &cobra.Command{
 		Use: "preview [TEMPLATE]", Short: "Check the templates, and list them or show one email or SMS; sends nothing", Args: cobra.MaximumNArgs(1),
-		Long: "It needs no server and no setting. It uses NOTIFYD_TEMPLATES, NOTIFYD_FALLBACK_LOCALE, NOTIFYD_MAIL_FROM and\n" +
-			"NOTIFYD_UNSUBSCRIBE_URL if they are set.\n" +
+		Long: names.Replace("It needs no server and no setting. It uses $PROGRAM_TEMPLATES, $PROGRAM_FALLBACK_LOCALE and $PROGRAM_MAIL_FROM\n" +
+			"if they are set, and for a campaign's template " + unsubscribeVariable + ".\n" +
 			"The data is a booking for ticket-confirmed, the \"data\" of one recipient for a campaign's template,\n" +
-			"and the fields themselves for any other.",
-		Example: `  notifyd preview --templates emails
-  notifyd preview reset --templates emails --data '{"code":"004217"}'
-  notifyd preview reset --templates emails --channel sms --data '{"code":"004217"}'
-  notifyd preview ticket-confirmed --locale vi --data booking.json --format html > ticket.html`,
+			"and the fields themselves for any other."),
+		Example: names.Replace(`  $program preview --templates emails
+  $program preview reset --templates emails --data '{"code":"004217"}'
+  $program preview reset --templates emails --channel sms --data '{"code":"004217"}'
+  $program preview ticket-confirmed --locale vi --data booking.json --format html > ticket.html`),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			templates, err := mail.LoadTemplatesWithFallback(cmp.Or(p.folder, os.Getenv(config.Prefix+"TEMPLATES")), os.Getenv(config.Prefix+"FALLBACK_LOCALE"))
+			templates, err := p.load(cmd)
 			if err != nil {
 				return err
 			}
@@ -46,12 +54,25 @@ func previewCommand(out io.Writer) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&p.folder, "templates", "", "folder of your templates, instead of NOTIFYD_TEMPLATES")
+	f.StringVar(&p.folder, "templates", "", names.Replace("folder of your templates, instead of $PROGRAM_TEMPLATES"))
 	f.StringVar(&p.locale, "locale", "", "language of the recipient, such as vi or pt-BR")
 	f.StringVar(&p.data, "data", "{}", "a JSON object, or the file that has it; - reads stdin")
 	f.StringVar(&p.format, "format", "text", "text: subject and plain text; html; eml: the whole email, for a mail client")
 	f.StringVar(&p.channel, "channel", "", "email or sms; without it: email, unless the template has only an SMS")
 	return cmd
+}
+
+func variable(program, name string) string { return strings.ToUpper(program) + "_" + name }
+
+// load warns if only the other program has a folder.
+func (p preview) load(cmd *cobra.Command) (*mail.Templates, error) {
+	folder := cmp.Or(p.folder, os.Getenv(variable(p.program, "TEMPLATES")))
+	for _, other := range []string{"notifyd", "monolithd"} {
+		if folder == "" && os.Getenv(variable(other, "TEMPLATES")) != "" {
+			cmd.PrintErrf("these are the built-in templates; for those of %s, run %s preview\n", variable(other, "TEMPLATES"), other)
+		}
+	}
+	return mail.LoadTemplatesWithFallback(folder, os.Getenv(variable(p.program, "FALLBACK_LOCALE")))
 }
 
 func listTemplates(t *mail.Templates, kind string) string {
@@ -64,8 +85,8 @@ func listTemplates(t *mail.Templates, kind string) string {
 
 func (p preview) email(cmd *cobra.Command, templates *mail.Templates, name string) (string, error) {
 	r, err := mail.NewRenderer(mail.RendererConfig{
-		From:           cmp.Or(os.Getenv(config.Prefix+"MAIL_FROM"), "tickets@example.test"),
-		UnsubscribeURL: os.Getenv(config.Prefix + "UNSUBSCRIBE_URL"), Templates: templates,
+		From:           cmp.Or(os.Getenv(variable(p.program, "MAIL_FROM")), "tickets@example.test"),
+		UnsubscribeURL: os.Getenv(unsubscribeVariable), Templates: templates,
 		Log: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)),
 	})
 	if err != nil {
