@@ -88,7 +88,7 @@ func (r *Result) otherGoals() []goal {
 	}
 }
 
-// tableGoals are all goals that the picture lacks.
+// tableGoals are all goals that the picture and the table of the requests lack.
 func (r *Result) tableGoals() []goal {
 	goals := r.otherGoals()
 	for _, c := range r.Burst {
@@ -102,7 +102,7 @@ func (r *Result) tableGoals() []goal {
 
 // missedGoals says how many of the project's own goals were missed, of those that were measured.
 func (r *Result) missedGoals() string {
-	goals := slices.DeleteFunc(slices.Concat(r.mainGoals(), r.tableGoals()), func(g goal) bool { return g.Measured == "" })
+	goals := slices.DeleteFunc(slices.Concat(r.mainGoals(), r.tableGoals(), r.requestGoals()), func(g goal) bool { return g.Measured == "" })
 	all := len(goals)
 	missed := len(slices.DeleteFunc(goals, func(g goal) bool { return g.Met }))
 	return fmt.Sprintf("%d of the %d measured", missed, all)

@@ -42,6 +42,7 @@ func TestMergeReplacesOnlyWhatWasMeasured(t *testing.T) {
 	merged.Latency, merged.Recovery, merged.Architectures = []Comparison{{}}, []RecoveryGap{{}}, []Architecture{{}}
 	merged.Scale, merged.Processes = &Scale{}, &Processes{}
 	merged.Events = []*eventFlood{{}}
+	merged.Requests = []RequestRow{{}}
 	var again Result
 	for _, name := range Sections() {
 		before := again

@@ -175,6 +175,8 @@ func (r *Result) take(section string, from *Result) {
 		r.Queues, r.TicketQueue = from.Queues, from.TicketQueue
 	case "peer":
 		r.Peer = from.Peer
+	case requests:
+		r.Requests = from.Requests
 	case "scale":
 		r.Scale = from.Scale
 	case "processes":

@@ -47,6 +47,9 @@ type Result struct {
 	// Events are tickets behind other events in Kafka.
 	Events []*eventFlood `json:"events,omitempty"`
 
+	// Requests are the ways in which an application asks monolithd for an email, beside River.
+	Requests []RequestRow `json:"requests,omitempty"`
+
 	// requiredRun is a later run of the required sections. If it is set, the first page shows it, and
 	// only the second page shows the fields above.
 	requiredRun *Result

@@ -19,24 +19,27 @@ import (
 	"mailproof/harness/targets"
 )
 
-// riverBuild is examples/river-campaign, and the templates that notifyd has built in.
-type riverBuild struct{ binary, templates string }
+// riverBuild is examples/river-campaign, its client, and the templates that notifyd has built in.
+type riverBuild struct{ binary, client, templates string }
 
 func (r *runner) buildRiver(ctx context.Context) (riverBuild, error) {
 	root, ok := targets.CloneOf(".")
 	if !ok {
 		return riverBuild{}, fmt.Errorf("the peer %w", targets.ErrNoSource)
 	}
-	binary, err := filepath.Abs(filepath.Join(r.builds(), "river-campaign"))
+	folder, err := filepath.Abs(r.builds())
 	if err != nil {
 		return riverBuild{}, err
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-o", binary, ".")
+	build := exec.CommandContext(ctx, "go", "build", "-o", folder+"/", "./...")
 	build.Dir = filepath.Join(root, "examples", "river-campaign")
 	if out, err := build.CombinedOutput(); err != nil {
 		return riverBuild{}, fmt.Errorf("build the peer: %w: %s", err, out)
 	}
-	return riverBuild{binary: binary, templates: filepath.Join(root, "system", "mail", "templates")}, nil
+	return riverBuild{
+		binary: filepath.Join(folder, "river-campaign"), client: filepath.Join(folder, "client"),
+		templates: filepath.Join(root, "system", "mail", "templates"),
+	}, nil
 }
 
 // river is the peer with a database and a mail server of its own.

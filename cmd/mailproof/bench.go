@@ -21,6 +21,7 @@ import (
 
 type benchFlags struct {
 	only   []string
+	rows   []string
 	quick  bool
 	merge  bool
 	seed   uint64
@@ -61,6 +62,7 @@ Sections:
   latency        tickets with separate and shared pools, where connections are scarce
   tickets        the throughput of tickets from a filled queue
   peer           a campaign beside River, without kills and with them
+  requests       package send and POST /notifications beside River; needs only Postgres
   beside         tickets while a campaign's list is uploaded
   limits         tickets and marketing under a provider's rate limit
   burst          a burst of tickets, beside River
@@ -79,6 +81,8 @@ The last four run only when --only names them; --from also runs recovery.`,
   mailproof bench --quick --out runs/bench/quick.md   less of everything, elsewhere
   mailproof bench --only hops --out runs/bench/a.md   one section, elsewhere
   mailproof bench --only limits --merge               one section; the document keeps the others
+  mailproof bench --only requests --rows post --quick --out runs/bench/a.md
+                                                      one round of one row
   mailproof bench --from runs/latest                  recovery from this chaos run
   mailproof bench --render docs/benchmarks/m06-notification.json
                                                       only write the document again`,
@@ -95,6 +99,7 @@ The last four run only when --only names them; --from also runs recovery.`,
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.only, "only", nil, "only these sections, separated by commas: "+strings.Join(benchmarks.Sections(), ",")+"; or required")
+	flags.StringSliceVar(&f.rows, "rows", nil, "only these rows of the section requests: "+strings.Join(benchmarks.RequestRows(), ","))
 	flags.BoolVar(&f.merge, "merge", false, "keep the document's sections that this run does not measure")
 	flags.BoolVar(&f.quick, "quick", false, "measure less of everything")
 	seedFlag(cmd, &f.seed, "generate the same arrivals as an earlier run (default: new ones)")
@@ -123,13 +128,17 @@ func (f benchFlags) again(binary string) string {
 	if f.out == benchDocument {
 		f.out = ""
 	}
-	words := typed("--quick", f.quick, "--only", strings.Join(f.only, ","), "--merge", f.merge, "--out", f.out, "--from", strings.Join(f.from, ","), "--seed", f.seed)
+	words := typed("--quick", f.quick, "--only", strings.Join(f.only, ","), "--rows", strings.Join(f.rows, ","),
+		"--merge", f.merge, "--out", f.out, "--from", strings.Join(f.from, ","), "--seed", f.seed)
 	return strings.Join(append([]string{binary, "bench"}, words...), " ")
 }
 
 func bench(ctx context.Context, binary string, f benchFlags, out io.Writer) error {
 	if err := benchmarks.Knows(f.only); err != nil {
 		return usage(fmt.Errorf("--only: %w", err))
+	}
+	if err := benchmarks.KnowsRows(f.rows); err != nil {
+		return usage(fmt.Errorf("--rows: %w", err))
 	}
 	if err := writable(f.out); err != nil {
 		return usage(fmt.Errorf("--out: %w", err))
@@ -143,7 +152,7 @@ func bench(ctx context.Context, binary string, f benchFlags, out io.Writer) erro
 		}
 	}
 	err := benchmarks.Run(ctx, benchmarks.Config{
-		Out: f.out, Logs: f.logs, Only: f.only, Merge: f.merge, Quick: f.quick, Seed: f.seed, From: f.from,
+		Out: f.out, Logs: f.logs, Only: f.only, Rows: f.rows, Merge: f.merge, Quick: f.quick, Seed: f.seed, From: f.from,
 		Command: f.again(binary), Revision: version(), Say: show.say,
 	})
 	written, _ := os.Stat(f.out) // nil if nothing was written

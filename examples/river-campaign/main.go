@@ -1,5 +1,6 @@
 // A campaign with River and go-mail: the peer of "mailproof bench". POST /campaigns/ID takes the lines
 // that notifyd takes, and each becomes a unique job. With -tickets, POST /bookings/ID/confirm sends a ticket.
+// With -requests, POST /notifications sends a receipt.
 package main
 
 import (
@@ -21,6 +22,8 @@ import (
 	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 	"github.com/riverqueue/river/rivermigrate"
+
+	"example/river-campaign/receipt"
 )
 
 // Offer is the job of one email.
@@ -44,6 +47,12 @@ const (
 	batch = 500
 )
 
+var (
+	tickets  = flag.Bool("tickets", false, "also confirm bookings and send their tickets")
+	requests = flag.Bool("requests", false, "also take requests and send their receipts")
+	defaults = flag.Bool("defaults", false, "fetch jobs at River's default intervals")
+)
+
 func main() {
 	if err := run(context.Background()); err != nil {
 		log.Fatal(err)
@@ -54,7 +63,6 @@ func run(ctx context.Context) error {
 	server := flag.String("smtp", "", "host:port of the mail server")
 	templates := flag.String("templates", "", "folder with offer.en.txt and the others")
 	connections := flag.Int("connections", 8, "kept connections to the mail server")
-	tickets := flag.Bool("tickets", false, "also confirm bookings and send their tickets")
 	flag.Parse()
 	sender, err := newSender(*server, *templates, *connections)
 	if err != nil {
@@ -64,14 +72,14 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if *tickets {
-		config.MaxConns = 32 // as bookingd and one notifyd together
+	if *tickets || *requests {
+		config.MaxConns = 32 // as bookingd and one notifyd together, or as monolithd is given
 	}
 	pool, err := pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return err
 	}
-	client, err := startRiver(ctx, pool, sender, *tickets)
+	client, err := startRiver(ctx, pool, sender)
 	if err != nil {
 		return err
 	}
@@ -80,6 +88,9 @@ func run(ctx context.Context) error {
 			return err
 		}
 		http.Handle("POST /bookings/{id}/confirm", confirm(pool, client))
+	}
+	if *requests {
+		http.Handle("POST /notifications", notify(client))
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -94,7 +105,7 @@ func run(ctx context.Context) error {
 	return http.Serve(listener, nil)
 }
 
-func startRiver(ctx context.Context, pool *pgxpool.Pool, sender *Sender, tickets bool) (*river.Client[pgx.Tx], error) {
+func startRiver(ctx context.Context, pool *pgxpool.Pool, sender *Sender) (*river.Client[pgx.Tx], error) {
 	driver := riverpgxv5.New(pool)
 	migrator, err := rivermigrate.New(driver, nil)
 	if err != nil {
@@ -107,18 +118,22 @@ func startRiver(ctx context.Context, pool *pgxpool.Pool, sender *Sender, tickets
 	river.AddWorker(all, sender)
 	config := &river.Config{
 		Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: workers}}, Workers: all,
-		Logger: slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
-		// With the default of 100 ms, 200 workers could not exceed 2,000 jobs per second.
-		FetchCooldown: 10 * time.Millisecond,
+		Logger:        slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		FetchCooldown: receipt.FetchCooldown,
 		// The jobs of a killed process run again after seconds, not after an hour.
 		JobTimeout: 5 * time.Second, RescueStuckJobsAfter: 6 * time.Second,
 	}
-	if tickets {
+	if *tickets || *requests {
 		river.AddWorker(all, river.WorkFunc(sender.sendTicket))
+		river.AddWorker(all, river.WorkFunc(sender.sendReceipt))
 		// River's defaults, because a job may wait seconds for a connection to a slow mail server.
 		config.JobTimeout, config.RescueStuckJobsAfter = 0, 0
 		// River does not notify workers of every insert, and by default polls once a second.
 		config.FetchPollInterval = 100 * time.Millisecond
+	}
+	if *defaults {
+		config.FetchCooldown = river.FetchCooldownDefault
+		config.FetchPollInterval = river.FetchPollIntervalDefault
 	}
 	client, err := river.NewClient(driver, config)
 	if err != nil {

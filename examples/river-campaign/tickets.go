@@ -67,17 +67,24 @@ func commitTicket(ctx context.Context, pool *pgxpool.Pool, client *river.Client[
 }
 
 func (s *Sender) sendTicket(ctx context.Context, job *river.Job[ticket]) error {
-	t, m := job.Args, mail.NewMsg()
-	name := "ticket-confirmed." + language(t.Locale)
-	var subject strings.Builder
-	if err := errors.Join(
-		m.From("tickets@example.test"), m.To(t.To), s.text[name].ExecuteTemplate(&subject, "subject", t),
-		m.SetBodyTextTemplate(s.text[name].Lookup("body"), t), m.AddAlternativeHTMLTemplate(s.html[name], t),
-	); err != nil {
+	t := job.Args
+	m, err := s.composeTicket("ticket:"+t.BookingID, t.To, t.Locale, t)
+	if err != nil {
 		return river.JobCancel(err)
 	}
+	return s.send(ctx, m)
+}
+
+func (s *Sender) composeTicket(key, to, locale string, fields any) (*mail.Msg, error) {
+	m := mail.NewMsg()
+	name := "ticket-confirmed." + language(locale)
+	var subject strings.Builder
+	err := errors.Join(
+		m.From("tickets@example.test"), m.To(to), s.text[name].ExecuteTemplate(&subject, "subject", fields),
+		m.SetBodyTextTemplate(s.text[name].Lookup("body"), fields), m.AddAlternativeHTMLTemplate(s.html[name], fields),
+	)
 	m.Subject(subject.String())
 	m.SetGenHeader("Auto-Submitted", "auto-generated")
-	m.SetGenHeader("X-Dedupe-Key", "ticket:"+t.BookingID)
-	return s.send(ctx, m)
+	m.SetGenHeader("X-Dedupe-Key", key)
+	return m, err
 }
