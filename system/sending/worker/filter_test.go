@@ -33,9 +33,11 @@ func newExpiring(readers int, after time.Duration) *expiring {
 	cfg := &e.chunks.w.cfg
 	cfg.Store = e
 	cfg.Alerts = e
-	cfg.EndUnsendable = func(_ context.Context, ids []uuid.UUID) ([]delivery.Row, error) {
+	cfg.EndUnsendable = func(ctx context.Context, ids []uuid.UUID) ([]delivery.Row, error) {
 		e.filters.Add(1)
-		return e.expire(ids...), nil
+		e.expire(ids...)
+		rows, err := e.byIDs(ctx, ids) // like the store, it also returns what was settled before
+		return slices.DeleteFunc(rows, func(r delivery.Row) bool { return !r.Status.Settled() }), err
 	}
 	return e
 }
@@ -138,6 +140,102 @@ func TestAnErrorOfTheFilterLosesNoEmail(t *testing.T) {
 				NewChunks(New(cfg), campaignWorkers, c.byIDs).Handle(t.Context(), chunkOf(t, c.ids, func() {}))
 				require.Empty(t, c.unsent())
 			})
+		})
+	}
+}
+
+// noTokens is a lane that gets no permit, as under a daily quota that is used up.
+type noTokens struct{}
+
+func (noTokens) Wait(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (noTokens) Return() {}
+
+func TestAStoppedCampaignEndsWithoutAPermit(t *testing.T) {
+	// After keepChunk, the emails that wait have outlived their chunk.
+	for _, stopsAfter := range []time.Duration{5 * time.Second, 2 * keepChunk} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCampaign(6, always(0))
+			w := c.chunks.w
+			w.cfg.Limit = noTokens{}
+			c.stop(c.ids[:5])
+			endStopped := w.cfg.EndUnsendable
+			stoppedAt := time.Now().Add(stopsAfter)
+			w.cfg.EndUnsendable = func(ctx context.Context, ids []uuid.UUID) ([]delivery.Row, error) {
+				if time.Now().Before(stoppedAt) {
+					return nil, nil
+				}
+				return endStopped(ctx, ids)
+			}
+			var handlers sync.WaitGroup
+			defer handlers.Wait()
+			defer w.Stop()
+			handlers.Go(func() { c.chunks.Handle(t.Context(), chunkOf(t, c.ids, func() {})) })
+			time.Sleep(stopsAfter + 3*time.Second)
+			rows, err := c.byIDs(t.Context(), c.ids)
+			require.NoError(t, err)
+			for _, row := range rows[:5] {
+				require.Equal(t, delivery.Cancelled, row.Status)
+			}
+			require.Equal(t, delivery.Pending, rows[5].Status, "it belongs to another campaign")
+		})
+	}
+}
+
+func TestAnEmailThatExpiresInItsLaneEndsWithoutAPermit(t *testing.T) {
+	for _, lane := range []contract.MailType{contract.TicketConfirmation, contract.Urgent, contract.Marketing} {
+		synctest.Test(t, func(t *testing.T) {
+			const waits = time.Minute
+			e := newExpiring(30, waits)
+			cfg := e.chunks.w.cfg
+			cfg.Type = lane
+			cfg.Limit = noTokens{}
+			w := New(cfg)
+			var handlers sync.WaitGroup
+			defer handlers.Wait()
+			defer w.Stop()
+			var acks atomic.Int32
+			ack := func() error {
+				assert.Positive(t, e.alerts.Load(), "the alert comes first")
+				acks.Add(1)
+				return nil
+			}
+			for _, id := range e.ids {
+				handlers.Go(func() { w.Handle(t.Context(), amqp.NewDelivery(amqp.Delivery{Body: wakeup.OnlyID(id)}, ack)) })
+			}
+			synctest.Wait()
+			e.filters.Store(0)
+			time.Sleep(waits - time.Millisecond)
+			require.Zero(t, acks.Load(), lane)
+			require.LessOrEqual(t, int(e.filters.Load()), 60, "the emails of a lane share one statement a second")
+			time.Sleep(3 * time.Second)
+			require.EqualValues(t, 30, acks.Load(), lane)
+			require.Zero(t, e.lateClaims.Load(), lane)
+		})
+	}
+}
+
+func TestAWaitingEmailKeepsItsMessageUnlessItsRowIsStillSettled(t *testing.T) {
+	for name, first := range map[string]error{"the row is replayed at once": nil, "the statement fails": errors.New("away")} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCampaign(1, always(0))
+			cfg := c.chunks.w.cfg
+			cfg.Limit = NewBucket(0.1, 1)
+			require.NoError(t, cfg.Limit.Wait(t.Context())) // the next token comes in 10 s
+			var calls int
+			cfg.EndUnsendable = func(_ context.Context, ids []uuid.UUID) ([]delivery.Row, error) {
+				calls++
+				if calls != 2 { // the first call comes before the wait
+					return nil, nil
+				}
+				return []delivery.Row{{ID: ids[0], Status: delivery.Dead}}, first
+			}
+			New(cfg).Handle(t.Context(), amqp.NewDelivery(amqp.Delivery{Body: wakeup.OnlyID(c.ids[0])}, func() error { return nil }))
+			require.Greater(t, calls, 2, name)
+			require.Empty(t, c.unsent(), name)
 		})
 	}
 }
