@@ -48,8 +48,8 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf("the fault %s cannot run with no_sweeper: only the sweeper replaces the lost messages", name)
 	case !s.Backup && k.Needs&faults.NeedsBackup != 0:
 		return fmt.Errorf(`the fault %s needs "backup": true`, name)
-	case s.Marketing > 0 && name == faults.QuotaReached:
-		return fmt.Errorf("the fault %s cannot run with marketing, which would wait for a day", name)
+	case (s.WholeCampaign || s.BehindMarketing) && name == faults.QuotaReached:
+		return fmt.Errorf("the fault %s cannot run with whole_campaign or behind_marketing, because the campaign would wait for a day", name)
 	case len(f.AimedAt) > 0 && k.Needs&faults.NeedsRecipients == 0:
 		return fmt.Errorf("the fault %s takes no aimed_at (%s)", name, faultReference)
 	case !s.OneSender && k.Needs&faults.NeedsOneSender != 0:
