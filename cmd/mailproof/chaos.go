@@ -351,6 +351,7 @@ func (f chaosFlags) runQueue(ctx context.Context, binary string, r *runner.Runne
 	}
 	// A search for a duration would spend its time on waiting for the variants.
 	searchesBeside := searched != nil && f.search == 0
+	r.HasJobsOnOtherServers = searchesBeside && on.HasLightServers()
 	r.Queued = func() {
 		show.follow(r.Queue)
 		if searchesBeside {

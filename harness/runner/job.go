@@ -23,6 +23,15 @@ func (s Scenario) job() queue.Job {
 	return job
 }
 
+// jobOf is the scenario's job, with its rank in this runner's queue.
+func (r *Runner) jobOf(s Scenario) queue.Job {
+	job := s.job()
+	if r.HasJobsOnOtherServers && job.Rank == queue.Breaking && !job.Alone {
+		job.Rank = queue.Ordinary
+	}
+	return job
+}
+
 func (s Scenario) rank() queue.Rank {
 	switch {
 	case s.RunsFirst:

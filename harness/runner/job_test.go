@@ -1,10 +1,12 @@
 package runner
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/runner/queue"
@@ -49,6 +51,44 @@ func TestOtherVariantsStartWhenTheTimedTicketsOfTheFirstHaveArrived(t *testing.T
 			r := &Runner{Queue: queue.New(queue.Capacity{Jobs: jobs})}
 			r.runAll(t.Context(), places, run, func(place, summary.Scenario) {})
 			require.Equal(t, want, log.calls)
+		})
+	}
+}
+
+func TestAnExclusiveVariantRunsBesideTheJobsOfOtherServers(t *testing.T) {
+	for sharesQueue, want := range map[bool][]string{
+		false: {"early at 0s", "other at 1s", "light at 1s", "alone at 1m1s", "breaks at 1m2s", "breaks alone at 1m3s"},
+		true:  {"early at 0s", "breaks at 1s", "light at 1s", "other at 2s", "alone at 1m1s", "breaks alone at 1m2s"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := &callLog{}
+			began := time.Now()
+			work := func(name string, takes time.Duration) {
+				log.add(fmt.Sprint(name, " at ", time.Since(began)))
+				time.Sleep(takes)
+			}
+			var places []place
+			for _, s := range []Scenario{
+				{Name: "early", RunsEarly: true, Cost: 2}, {Name: "other"}, {Name: "alone", Alone: true},
+				{Name: "breaks", Exclusive: true, Expect: time.Second}, {Name: "breaks alone", Exclusive: true, Alone: true},
+			} {
+				places = append(places, place{scenario: s})
+			}
+			r := &Runner{Queue: queue.New(queue.Capacity{Jobs: 9, Cores: 2}), HasJobsOnOtherServers: sharesQueue}
+			r.Queued = func() {
+				light := r.Queue.Add(queue.Job{Rank: queue.Ordinary, Cores: 1, Servers: "light"})[0]
+				go func() {
+					assert.NoError(t, light.Wait(t.Context()))
+					defer light.Done()
+					work("light", time.Minute)
+				}()
+			}
+			run := func(p place, _ cues) summary.Scenario {
+				work(p.scenario.Name, time.Second)
+				return summary.Scenario{}
+			}
+			r.runAll(t.Context(), places, run, func(place, summary.Scenario) {})
+			require.ElementsMatch(t, want, log.calls)
 		})
 	}
 }

@@ -43,6 +43,9 @@ type Runner struct {
 	Queue *queue.Queue
 	// Queued is called once the variants are in the queue, so that jobs which it adds cannot pass them. May be nil.
 	Queued func()
+	// HasJobsOnOtherServers says that Queued adds jobs which can run beside a variant that is [Scenario.Exclusive]. Such a
+	// variant then starts before the ordinary ones, instead of running by itself after them.
+	HasJobsOnOtherServers bool
 	// Earlier is the summary to go on from. The variants that it has finished are not
 	// run again.
 	Earlier summary.Run
@@ -154,7 +157,7 @@ func (r *Runner) runAll(ctx context.Context, places []place, run func(place, cue
 	}
 	jobs := make([]queue.Job, len(places))
 	for i, p := range places {
-		jobs[i] = p.scenario.job()
+		jobs[i] = r.jobOf(p.scenario)
 	}
 	var running sync.WaitGroup
 	for i, ticket := range q.Add(jobs...) {

@@ -14,6 +14,10 @@ import (
 const (
 	// scheduleCores is what a schedule keeps busy under its load, in its services and in the servers.
 	scheduleCores = 0.44
+	// reconnectCores is that of a schedule with [manyBreaks] faults of RabbitMQ or more. After each one, its services may
+	// open all their sessions again, and declare the topology on each.
+	reconnectCores = 2 * scheduleCores
+	manyBreaks     = 5
 	// restartCores is that of a schedule whose faults restart the servers.
 	restartCores = 1.3
 	// startAndEnd is the time that a schedule takes before its first customer and after its last fault.
@@ -35,13 +39,25 @@ func (s *Search) jobOf(schedule runner.Schedule, rank queue.Rank) queue.Job {
 		Rank: rank, Cores: scheduleCores, Takes: startAndEnd + load + schedule.RelayWait(),
 		Alone: schedule.Marketing >= fullFlood || schedule.WholeCampaign, Exclusive: schedule.Exclusive(),
 	}
-	if job.Exclusive {
+	switch {
+	case job.Exclusive:
 		job.Cores = restartCores
+	case rabbitMQBreaks(schedule) >= manyBreaks:
+		job.Cores = reconnectCores
 	}
 	if s.runsOnLightServers(schedule) {
 		job.Servers = lightServers
 	}
 	return job
+}
+
+func rabbitMQBreaks(schedule runner.Schedule) (n int) {
+	for _, f := range schedule.Faults {
+		if kind(f.Name).Breaks(evidence.RabbitMQ) {
+			n++
+		}
+	}
+	return n
 }
 
 // runsOnLightServers reports a schedule to which replicas and fsync make no difference: it kills no server, and no

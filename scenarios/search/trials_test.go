@@ -62,10 +62,11 @@ func TestThreeSchedulesWorkBesideOneThatWaits(t *testing.T) {
 	})
 	require.NoError(t, err)
 	var starts []float64
-	for _, run := range runs[:5] {
+	for _, run := range runs[:7] {
 		starts = append(starts, run.start.Seconds())
 	}
-	require.Equal(t, []float64{0, 30, 30, 30, 60}, starts, "the first one breaks the shared servers, and is alone until it waits")
+	require.Equal(t, []float64{0, 30, 30, 60, 60, 60, 90}, starts,
+		"the first one breaks the shared servers, and is alone until it waits; the second one counts as two")
 }
 
 func TestOnlyGroupsThatTouchNoNodeRunOnTheLightServers(t *testing.T) {
@@ -81,6 +82,23 @@ func TestOnlyGroupsThatTouchNoNodeRunOnTheLightServers(t *testing.T) {
 		require.Empty(t, (&Search{}).jobOf(schedule, queue.Ordinary).Servers)
 	}
 	require.Empty(t, s.jobOf(runner.Schedule{WholeCampaign: true}, queue.Ordinary).Servers)
+}
+
+func TestTheGroupThatKeepsReconnectingLeavesRoomForTwoOthersOnTwoCores(t *testing.T) {
+	t.Parallel()
+	const cores = 1.8 // without those of the idle servers
+	for seed := range uint64(3) {
+		plan := Plan{Seed: seed, RabbitMQ: true, Planned: Coverage{}}
+		var heavy []string
+		for _, schedule := range plan.everyGroup(monolithGroups(seed)...) {
+			job := (&Search{}).jobOf(schedule, queue.Ordinary)
+			if !job.Exclusive && job.Cores+3*scheduleCores > cores {
+				heavy = append(heavy, schedule.Faults[0].Name)
+				require.LessOrEqual(t, job.Cores+2*scheduleCores, cores)
+			}
+		}
+		require.Equal(t, []string{"rabbitmq-connections-silent"}, heavy)
+	}
 }
 
 func TestRepeatsComeAfterTheGroupsAndStayAloneWhileTheyWait(t *testing.T) {

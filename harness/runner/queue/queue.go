@@ -125,6 +125,8 @@ func (q *Queue) next() *Ticket {
 			return t
 		case t.job.Alone:
 			return nil
+		case t.job.Exclusive && !reserved[t.job.Servers] && !q.hasConflict(t.job):
+			return nil // it lacks only room, which smaller jobs would keep taking while its servers lie idle
 		case t.job.Exclusive:
 			reserved[t.job.Servers] = true
 		}
@@ -134,7 +136,7 @@ func (q *Queue) next() *Ticket {
 
 // fits reports whether the job may run beside those that do. It needs q.mu.
 func (q *Queue) fits(job Job) bool {
-	if slices.ContainsFunc(q.running, func(t *Ticket) bool { return conflict(job, t.job) }) {
+	if q.hasConflict(job) {
 		return false
 	}
 	jobs, cores := q.used()
@@ -143,6 +145,11 @@ func (q *Queue) fits(job Job) bool {
 	}
 	hasCores := q.capacity.Cores == 0 || cores+job.Cores <= q.capacity.Cores
 	return jobs < q.capacity.Jobs && hasCores
+}
+
+// hasConflict reports whether a running job keeps this one from starting, whatever room there is. It needs q.mu.
+func (q *Queue) hasConflict(job Job) bool {
+	return slices.ContainsFunc(q.running, func(t *Ticket) bool { return conflict(job, t.job) })
 }
 
 // conflict reports whether a job must not start while the other one runs.

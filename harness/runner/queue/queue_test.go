@@ -67,6 +67,14 @@ func TestWhenJobsStart(t *testing.T) {
 			[]Job{{Rank: First, Takes: 9 * s}, {Rank: Ordinary, Takes: 7 * s}, {Rank: Ordinary, Exclusive: true, Takes: 5 * s}, {Rank: Ordinary, Servers: "light", Takes: s}},
 			[]int{0, 14, 9, 0},
 		},
+		"but they leave it the cores once its servers are free": {
+			Capacity{Jobs: 9, Cores: 2},
+			[]Job{
+				{Rank: First, Servers: "light", Cores: 1, Takes: 4 * s}, {Rank: First, Servers: "light", Cores: 1, Takes: 2 * s},
+				{Rank: Ordinary, Exclusive: true, Cores: 1.5, Takes: 5 * s}, {Rank: Ordinary, Servers: "light", Cores: 1, Takes: 20 * s},
+			},
+			[]int{0, 0, 4, 9},
+		},
 		"one that mostly waits takes no room, but keeps its servers": {
 			Capacity{},
 			[]Job{{Rank: Throughout, Takes: 20 * s}, {Rank: Measuring, Alone: true, Takes: s}, Job{Takes: s}.Again()},
