@@ -15,4 +15,4 @@ order: |
   curl --silent --show-error --fail --output /dev/null http://127.0.0.1:$PORT/orders \
     --data "{\"id\": \"order-$N\", \"recipient\": \"$EMAIL\", \"event\": \"Order $N\"}"
 cancel: curl --silent --show-error --fail --request POST http://127.0.0.1:$PORT/orders/order-$N/cancel
-expect: psql -Atc "select details->>'recipient' from orders where status = 'PLACED'"
+expect: psql -Atc "select details->>'recipient' from mailproof.orders where status = 'PLACED'"

@@ -501,7 +501,7 @@ func (c *variantInfra) startServer(cfg *targets.PipelineConfig) error {
 func (c *variantInfra) followLogs(ctx context.Context) error {
 	for _, db := range c.target.Databases() {
 		log, err := wal.Start(ctx, wal.Config{
-			Database: db.Name, URL: db.URL, Tables: db.Tables, Drop: []string{"rendered"}, Identity: "id",
+			Database: db.Name, URL: db.URL, Tables: db.Tables, OwnSchema: db.OwnSchema, Drop: []string{"rendered"}, Identity: "id",
 			Sink: c.changes.add, Late: c.spec.System.readsLogLate,
 		})
 		if err != nil {

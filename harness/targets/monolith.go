@@ -17,6 +17,9 @@ var _ Target = (*Monolith)(nil)
 // monolithDB is the name of its database as evidence calls it.
 const monolithDB = "orders"
 
+// monolithSchema is where it makes its tables by default.
+const monolithSchema = "mailproof"
+
 // StartMonolith makes a database for the run, starts the processes, NotifydCount of them, and
 // returns when all of them are ready. It uses the fields of cfg that concern Postgres, the mail server and
 // the processes. On an error nothing is left running.
@@ -101,7 +104,8 @@ func (m *Monolith) Binaries() Binaries { return m.p.Binaries() }
 func (m *Monolith) Unready() map[string]string { return m.p.Unready() }
 
 func (m *Monolith) Databases() []Database {
-	return []Database{{Name: monolithDB, URL: m.p.databaseURL(monolithDB), Tables: []string{"public.orders", "public.notifications", "public.alerts"}}}
+	tables := []string{"public.orders", "public.notifications", "public.alerts"}
+	return []Database{{Name: monolithDB, URL: m.p.tablesURL(monolithDB), Tables: tables, OwnSchema: monolithSchema}}
 }
 
 // Key is the dedupe key of an order's email.

@@ -41,7 +41,9 @@ type Target interface {
 type Database struct {
 	Name   string
 	URL    string
-	Tables []string // schema-qualified
+	Tables []string // schema-qualified, as evidence calls them
+	// OwnSchema may have the tables instead; "": none.
+	OwnSchema string
 }
 
 // Process is one process of the system under test.

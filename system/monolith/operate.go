@@ -9,13 +9,14 @@ import (
 	"mailproof/system/delivery/retention"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/reconciler"
+	"mailproof/system/platform/migrate"
 	"mailproof/system/sending/dlq"
 )
 
 // Operator does what the commands for operators ask for. It sends nothing: a running monolithd does.
 type Operator struct{ s *Service }
 
-var errNoTables = errors.New("the database lacks the tables of monolithd: check " + Prefix + "DATABASE_URL, or start this release of monolithd once, which makes them")
+var errNoTables = errors.New("the database lacks the tables of monolithd: check " + Prefix + "DATABASE_URL, or run: monolithd migrate")
 
 // Operate runs do for a command.
 func Operate(ctx context.Context, cfg Config, log *slog.Logger, do func(context.Context, Operator) error) error {
@@ -34,10 +35,7 @@ func Operate(ctx context.Context, cfg Config, log *slog.Logger, do func(context.
 func (s *Service) checkTables(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
 	defer cancel()
-	var ok bool
-	err := s.pool.QueryRow(ctx, `SELECT to_regclass('orders') IS NOT NULL AND to_regclass('provider_reports') IS NOT NULL
-		AND to_regclass('failed_attempts') IS NOT NULL AND to_regclass('provider_list_turn') IS NOT NULL AND to_regclass('erasures') IS NOT NULL
-		AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('notifications') AND attname = 'late_request')`).Scan(&ok)
+	ok, err := migrate.IsCurrent(ctx, s.pool, tables()...)
 	if err == nil && !ok {
 		return errNoTables
 	}

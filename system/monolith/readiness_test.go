@@ -143,11 +143,11 @@ func alertWebhook(t *testing.T) (url string, posts *atomic.Int64) {
 // startObstacles keep the next start from preparing the database.
 var startObstacles = map[string]func(s *shop){
 	"a migration waits for a backup": func(s *shop) {
-		s.exec(`ALTER TABLE notifications DROP COLUMN late_request; DELETE FROM goose_delivery WHERE version_id >= 42`)
+		s.exec(`ALTER TABLE kafka_positions DROP COLUMN topic_id; DELETE FROM goose_notify WHERE version_id >= 10`)
 		backup, err := pgx.Connect(s.t.Context(), s.db)
 		require.NoError(s.t, err)
 		s.t.Cleanup(func() { _ = backup.Close(context.Background()) })
-		_, err = backup.Exec(s.t.Context(), `BEGIN; LOCK notifications IN ACCESS SHARE MODE`)
+		_, err = backup.Exec(s.t.Context(), `BEGIN; LOCK kafka_positions IN ACCESS SHARE MODE`)
 		require.NoError(s.t, err)
 	},
 	"a table cannot be read": func(s *shop) { s.exec(`ALTER TABLE goose_orders RENAME version_id TO hidden`) },

@@ -77,9 +77,10 @@ func (l *log) String() string {
 // newShop prepares a service that does not run yet. vars are its variables without their prefix.
 func newShop(t *testing.T, vars map[string]string, rules ...smtp.Builder) *shop {
 	t.Helper()
-	s := &shop{t: t, mail: smtp.New(t, rules...), db: servers.NewDatabase(t), log: &log{}}
+	database := servers.NewDatabase(t) // the service finds its schema, and the test's own SQL names it
+	s := &shop{t: t, mail: smtp.New(t, rules...), db: database + "&search_path=mailproof", log: &log{}}
 	env := map[string]string{
-		"DATABASE_URL": s.db, "SMTP_ADDR": s.mail.Addr(), "RETRY_DELAYS": "50ms", "SEND_DEADLINE": "5m", "LEASE": "10m", "POLL": "50ms", "SWEEP": "50ms",
+		"DATABASE_URL": database, "SMTP_ADDR": s.mail.Addr(), "RETRY_DELAYS": "50ms", "SEND_DEADLINE": "5m", "LEASE": "10m", "POLL": "50ms", "SWEEP": "50ms",
 		"MAIL_FROM": "orders@example.test", "HTTP_AUTH": "loopback",
 	}
 	for name, value := range vars {
@@ -552,12 +553,7 @@ func TestNoStartBeforeTheMigrationsSucceed(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, nil)
 	s.exec(`DELETE FROM goose_delivery WHERE version_id > 0`)
-	ctx, cancel := context.WithCancel(t.Context())
-	prepared := make(chan error, 1)
-	go func() { prepared <- s.prepare(ctx) }()
-	s.eventually("the error is logged", func() bool { return strings.Contains(s.log.String(), "already exists") })
-	cancel()
-	require.Error(t, <-prepared)
+	require.ErrorContains(t, s.prepare(t.Context()), "table notifications")
 }
 
 func TestConfigurationIsChecked(t *testing.T) {

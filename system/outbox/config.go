@@ -8,6 +8,7 @@ import (
 	"time"
 	"uuid"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"mailproof/system/platform/retry"
@@ -19,6 +20,8 @@ type Config struct {
 	// direct one, not through a transaction pooler: the lock lives in the
 	// session (TRAP-2-9). Required.
 	DatabaseURL string
+	// AfterConnect prepares each session, for example with a search path. May be nil.
+	AfterConnect func(context.Context, *pgx.Conn) error
 	// Brokers are Kafka's bootstrap addresses. Required.
 	Brokers []string
 	// Instance names this process in Postgres, in Kafka and in logs.

@@ -1,4 +1,4 @@
-// Package wiring builds and checks what notifyd and monolithd share: their settings, the sender with its accounts,
+// Package wiring builds and checks what notifyd and monolithd share: their settings and schema, the sender with its accounts,
 // the provider's log, the reconciler, and the alert for a panic. Package migrations, below it, has the tables that
 // both have beside the emails.
 //

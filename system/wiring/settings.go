@@ -21,7 +21,7 @@ const (
 type Settings struct {
 	Program string `env:"-"` // [Notifyd] or [Monolithd]
 
-	DatabaseURL string `env:"DATABASE_URL" required:"true" secret:"url" notifyd.doc:"Postgres with the notifications table, not through a transaction pooler" monolithd.doc:"Postgres with the orders and their emails, not through a transaction pooler; the tables are made at the start"`
+	DatabaseURL string `env:"DATABASE_URL" required:"true" secret:"url" notifyd.doc:"Postgres with the notifications table, not through a transaction pooler" monolithd.doc:"Postgres with the orders and their emails, not through a transaction pooler; the start makes the tables, in schema mailproof unless the URL has a search_path"`
 	Pool        int32  `env:"POOL" envDefault:"16" notifyd.doc:"database connections at most, without those of marketing and of the bridge" monolithd.doc:"database connections at most, half of them for requests; one more listens for notifications"`
 	// StatementTimeout bounds every statement, on both sides of the wire, and an idle transaction of monolithd (A1-08).
 	StatementTimeout time.Duration `env:"STATEMENT_TIMEOUT" notifyd.envDefault:"10s" monolithd.envDefault:"5s" notifyd.doc:"limit of one database statement; a database that responds later counts as unavailable" monolithd.doc:"time limit of one request, one statement and one idle transaction; an order waits 1 s longer, to learn whether it was stored"`

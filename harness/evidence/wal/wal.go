@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -27,6 +28,8 @@ type Config struct {
 	// followed once it does. For values before a change the table needs
 	// REPLICA IDENTITY FULL.
 	Tables []string
+	// OwnSchema is a further schema in which these tables are followed. Their changes have the names of Tables.
+	OwnSchema string
 	// Drop names columns whose values are replaced by their length and hash:
 	// whole emails, for example.
 	Drop []string
@@ -112,11 +115,13 @@ func (c *Collector) prepare(ctx context.Context, conn *pgx.Conn) error {
 		if !ok {
 			return fmt.Errorf("table %q is not schema-qualified", table)
 		}
-		var printed string
-		if err := conn.QueryRow(ctx, "SELECT format('%I.%I', $1::text, $2::text)", schema, name).Scan(&printed); err != nil {
-			return fmt.Errorf("table %s: %w", table, err)
+		for _, schema := range []string{schema, cmp.Or(c.cfg.OwnSchema, schema)} {
+			var printed string
+			if err := conn.QueryRow(ctx, "SELECT format('%I.%I', $1::text, $2::text)", schema, name).Scan(&printed); err != nil {
+				return fmt.Errorf("table %s: %w", table, err)
+			}
+			c.printed[printed] = table
 		}
-		c.printed[printed] = table
 	}
 	if _, err := conn.Exec(ctx, "SELECT pg_create_logical_replication_slot($1, 'test_decoding')", c.slot); err != nil {
 		return fmt.Errorf("create slot: %w", err)

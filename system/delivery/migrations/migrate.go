@@ -14,7 +14,7 @@ import (
 //go:embed *.sql
 var files embed.FS
 
-// Schema is for tests that build an earlier version.
+// Schema is the tables of package delivery.
 func Schema() migrate.Schema {
 	return migrate.Schema{
 		Name: "delivery", Files: files, Dir: ".",

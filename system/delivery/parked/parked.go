@@ -26,11 +26,14 @@ var migrations embed.FS
 
 // Migrate brings the table of the database at url up to date. Several processes may call
 // it at once.
-func Migrate(ctx context.Context, url string) error {
-	return migrate.UpURL(ctx, url, migrate.Schema{
+func Migrate(ctx context.Context, url string) error { return migrate.UpURL(ctx, url, Schema()) }
+
+// Schema is table parked_events.
+func Schema() migrate.Schema {
+	return migrate.Schema{
 		Name: "parked events", Files: migrations, Dir: "migrations",
 		VersionTable: "parked_goose_version", Lock: 0x7061726b6564, // "parked"
-	})
+	}
 }
 
 // Event is a parked record.

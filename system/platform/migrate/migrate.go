@@ -53,7 +53,7 @@ type Schema struct {
 // connection for the whole run, so the pool must not go through a transaction
 // pooler.
 func Up(ctx context.Context, pool *pgxpool.Pool, s Schema) error {
-	if err := checkOwnSession(ctx, pool); err != nil {
+	if err := CheckOwnSession(ctx, pool); err != nil {
 		return s.wrap(err)
 	}
 	db := sql.OpenDB(connector{stdlib.GetPoolConnector(pool)})
@@ -149,7 +149,8 @@ func logOf(ctx context.Context) *slog.Logger {
 	return slog.Default()
 }
 
-func checkOwnSession(ctx context.Context, pool *pgxpool.Pool) error {
+// CheckOwnSession refuses a pool that goes through a transaction pooler.
+func CheckOwnSession(ctx context.Context, pool *pgxpool.Pool) error {
 	err := pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
 		return pgsession.CheckOwn(ctx, conn.Conn().PgConn(), &conn.Conn().Config().Config)
 	})

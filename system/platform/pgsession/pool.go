@@ -23,6 +23,19 @@ func Pool(ctx context.Context, url, name string, most int32, limit time.Duration
 
 // WatchedPool is a [Pool] that calls onError for each error that the server sends. onError must return at once.
 func WatchedPool(ctx context.Context, url, name string, most int32, limit time.Duration, onError func()) (*pgxpool.Pool, error) {
+	c, err := PoolConfig(url, name, most, limit, onError)
+	if err != nil {
+		return nil, err
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("database pool: %w", err)
+	}
+	return pool, nil
+}
+
+// PoolConfig is that of a [WatchedPool].
+func PoolConfig(url, name string, most int32, limit time.Duration, onError func()) (*pgxpool.Config, error) {
 	if err := CheckURL(url); err != nil {
 		return nil, fmt.Errorf("the database URL %w", err)
 	}
@@ -45,11 +58,7 @@ func WatchedPool(ctx context.Context, url, name string, most int32, limit time.D
 		onError()
 		return keepsConnection(conn, err)
 	}
-	pool, err := pgxpool.NewWithConfig(ctx, c)
-	if err != nil {
-		return nil, fmt.Errorf("database pool: %w", err)
-	}
-	return pool, nil
+	return c, nil
 }
 
 // setUnlessShared leaves shared sessions as they are: a setting would reach other clients of the

@@ -62,7 +62,7 @@ const template = `{{define "subject"}}Your receipt{{end}}{{define "body"}}Thank 
 func newService(t *testing.T, program, name, smtpAddr string, ca *authority) *service {
 	templates, httpAddr := t.TempDir(), newAddr()
 	require.NoError(t, os.WriteFile(filepath.Join(templates, "receipt.en.txt"), []byte(template), 0o644))
-	s := &service{t: t, program: program, ca: ca, url: "http://" + httpAddr, database: servers.EmptyDatabase(t)}
+	s := &service{t: t, program: program, ca: ca, url: "http://" + httpAddr, database: servers.EmptyDatabase(t) + "&search_path=mailproof"}
 	s.settings = map[string]string{
 		"DATABASE_URL": s.database, "HTTP_ADDR": httpAddr, "HTTP_AUTH": "loopback", "TEMPLATES": templates, "MAIL_FROM": "tickets@example.test",
 		"SMTP_ADDR": smtpAddr, "SMTP_TLS": "starttls", "SMTP_USER": user, "SMTP_PASSWORD": oldPassword,

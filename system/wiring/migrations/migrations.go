@@ -15,11 +15,14 @@ import (
 //go:embed *.sql
 var files embed.FS
 
-var schema = migrate.Schema{
-	Name: "notifyd", Files: files, Dir: ".",
-	VersionTable: "goose_notify", Lock: 0x6e6f74696679, // "notify"
+// Schema needs the tables of package delivery.
+func Schema() migrate.Schema {
+	return migrate.Schema{
+		Name: "notifyd", Files: files, Dir: ".",
+		VersionTable: "goose_notify", Lock: 0x6e6f74696679, // "notify"
+	}
 }
 
 // Up brings the tables to the newest version. It may run on any state and from
 // several processes at once; package delivery's tables must be there.
-func Up(ctx context.Context, pool *pgxpool.Pool) error { return migrate.Up(ctx, pool, schema) }
+func Up(ctx context.Context, pool *pgxpool.Pool) error { return migrate.Up(ctx, pool, Schema()) }
