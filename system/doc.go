@@ -12,6 +12,7 @@
 //	wiring    the settings and parts that notifyd and monolithd build alike
 //	ops       for operators: commands, the support page, traces and readiness
 //	intake    turns events, requests and campaigns into rows
+//	watch     reads the database at intervals, and raises alerts
 //	outcome   learns what became of an email
 //	sending   chooses the next email and its provider, sends it, and recovers the stuck ones
 //	booking   bookingd: bookings, and the reported status of their tickets

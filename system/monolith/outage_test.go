@@ -8,7 +8,7 @@ import (
 
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/smtp"
-	"mailproof/system/sending/outage"
+	"mailproof/system/watch/outage"
 )
 
 // failThreeOrders waits for one failed attempt of each, stops the service, and sets these attempts back by a minute.

@@ -23,7 +23,7 @@ import (
 	"mailproof/system/intake/bridge"
 	"mailproof/system/intake/request"
 	"mailproof/system/mail"
-	"mailproof/system/sending/outage"
+	"mailproof/system/watch/outage"
 )
 
 // bridged is a service with all that its bridge needs, on a database of its own.

@@ -93,5 +93,5 @@ func (s *service) warnOfLinks(ctx context.Context) {
 		})
 	}
 	_ = unsigned(ctx) // fails only when ctx ends
-	s.rounds(ctx, "unsigned links", 24*time.Hour, unsigned)
+	s.shared().Rounds(ctx, "unsigned links", 24*time.Hour, unsigned)
 }

@@ -15,7 +15,7 @@ import (
 func (s *service) runSweepers(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { s.rounds(ctx, "sweeper", s.cfg.SweeperInterval, sweeper.New(s.sweeperConfig()).Round) })
+	running.Go(func() { s.shared().Rounds(ctx, "sweeper", s.cfg.SweeperInterval, sweeper.New(s.sweeperConfig()).Round) })
 	running.Go(func() { s.markUnacked(ctx, s.lanes, s.cfg.SweeperGrace) })
 	if !s.hasQuickSweeper() {
 		return
@@ -24,7 +24,7 @@ func (s *service) runSweepers(ctx context.Context) {
 	cfg.Grace = s.cfg.SweeperTicketGrace
 	cfg.Lanes = slices.DeleteFunc(cfg.Lanes, func(l sweeper.Lane) bool { return l.Type == contract.Marketing })
 	quick := sweeper.NewQuick(cfg)
-	running.Go(func() { s.rounds(ctx, "sweeper", quick.Interval(), quick.Round) })
+	running.Go(func() { s.shared().Rounds(ctx, "sweeper", quick.Interval(), quick.Round) })
 	lanes := slices.DeleteFunc(slices.Clone(s.lanes), func(l *lane) bool { return l.mailType == contract.Marketing })
 	running.Go(func() { s.markUnacked(ctx, lanes, cfg.Grace) })
 }
@@ -35,7 +35,7 @@ func (s *service) hasQuickSweeper() bool { return s.cfg.SweeperTicketGrace < s.c
 // length does not count them, so they would seem lost. Each row is written about three times in a grace.
 func (s *service) markUnacked(ctx context.Context, lanes []*lane, grace time.Duration) {
 	interval := grace / sweeper.RoundsPerGrace
-	s.rounds(ctx, "sweeper", interval, func(ctx context.Context) error {
+	s.shared().Rounds(ctx, "sweeper", interval, func(ctx context.Context) error {
 		var ids []uuid.UUID
 		for _, l := range lanes {
 			ids = append(ids, l.worker.Unacked(interval)...)

@@ -2,12 +2,10 @@
 //
 //	reconciler     asks the provider whether an UNKNOWN email was sent
 //	postfixlog     resolves attempts with an unknown outcome from Postfix's log
-//	readerwatch    raises an alert when the reader of that log fails
 //	resendhook     receives Resend's webhooks
 //	bounce         receives the other providers' webhooks, and bounces and complaints that come as emails
 //	feedback       says what a provider report means, whoever has written it
 //	unsubscribe    signs the links of marketing emails, and answers them
-//	campaignwatch  raises one alert for a campaign of which a large share has failed
 //
 // They guarantee:
 //

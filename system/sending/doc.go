@@ -10,8 +10,6 @@
 //	sendafter  publishes the wake-up messages of scheduled emails when they are due
 //	sweeper    recovers rows that no worker handles
 //	dlq        publishes dead letters, and lets operators replay or discard them
-//	outage     raises an alert when emails fail and none is accepted
-//	lanelate   raises an alert when a lane's messages wait too long
 //
 // They guarantee:
 //

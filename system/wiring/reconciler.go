@@ -13,7 +13,6 @@ import (
 	"mailproof/system/mail"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/feedback"
-	"mailproof/system/outcome/readerwatch"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/sending/dlq"
@@ -97,19 +96,6 @@ func (p Process) Reconcile(ctx context.Context, r *reconciler.Reconciler, key st
 		p.Log.Info("alerts resolved", "kind", string(alerts.MailUnknown), "count", n)
 	}
 	return tally, errors.Join(failed, err)
-}
-
-// WatchLogReader exports the health of the reader of Postfix's log, and raises the alerts that depend on the reader,
-// until ctx ends.
-func (p Process) WatchLogReader(ctx context.Context) {
-	watch := readerwatch.Watch{
-		DB: p.Pool, Store: p.Store, Raise: p.Alerts.Raise, Gauges: readerwatch.NewGauges(p.Metrics.Registry), Timeout: p.StatementTimeout,
-	}
-	// The first round comes at once, because an alert may have become due while no process ran.
-	if err := watch.Round(ctx); err != nil && ctx.Err() == nil {
-		p.Failed(ctx, "log reader", err)
-	}
-	p.Rounds(ctx, "log reader", readerwatch.Interval, watch.Round)
 }
 
 // RecordReturned does for an email that the reconciler found in the provider's list what the webhook of the same

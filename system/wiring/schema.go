@@ -107,7 +107,8 @@ func namesSearchPath(params map[string]string) bool {
 
 func (f *SchemaFinder) find(ctx context.Context, conn *pgx.Conn) (path string, isFound bool, err error) {
 	f.mu.Lock()
-	path, isFound = f.path, f.isFound
+	path = f.path
+	isFound = f.isFound
 	f.mu.Unlock()
 	if isFound {
 		return path, true, nil

@@ -16,7 +16,6 @@ import (
 	"mailproof/system/sending/accounts"
 	"mailproof/system/sending/budget"
 	"mailproof/system/sending/failover"
-	"mailproof/system/sending/lanelate"
 	"mailproof/system/sending/worker"
 )
 
@@ -107,7 +106,7 @@ func (p Process) NewAccounts(further ...failover.Login) *accounts.Accounts {
 	return accounts.New(accounts.Process{
 		Name: p.processName(), From: p.envelopeFrom(), SendDeadline: p.SendDeadline, DotTimeout: p.DotTimeout,
 		Budget: p.Budget, Budgets: budget.Postgres{Pool: p.Pool}, Choice: failover.Store{DB: p.Pool}.Choice, BackupAfter: p.BackupAfter,
-		LongestWaits: lanelate.Postgres{DB: p.Pool}.LongestWaits, Alerts: p.Alerts, Metrics: p.Metrics, Log: p.Log,
+		Alerts: p.Alerts, Metrics: p.Metrics, Log: p.Log,
 	}, p.logins(further)...)
 }
 

@@ -13,8 +13,8 @@ import (
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/ops/readiness"
 	"mailproof/system/sending/budget"
-	"mailproof/system/sending/lanelate"
-	"mailproof/system/sending/outage"
+	"mailproof/system/watch/lanelate"
+	"mailproof/system/watch/outage"
 )
 
 // maxCount is where counting stops.

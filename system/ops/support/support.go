@@ -31,7 +31,7 @@ import (
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/sending/dlq"
 	"mailproof/system/sending/failover"
-	"mailproof/system/sending/outage"
+	"mailproof/system/watch/outage"
 )
 
 const (

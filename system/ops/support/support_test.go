@@ -31,7 +31,7 @@ import (
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/pgsession"
 	"mailproof/system/sending/dlq"
-	"mailproof/system/sending/outage"
+	"mailproof/system/watch/outage"
 	"mailproof/system/wiring/migrations"
 )
 

@@ -15,9 +15,9 @@ import (
 	"mailproof/internal/docgen"
 	"mailproof/system/booking"
 	"mailproof/system/outbox"
-	"mailproof/system/outcome/readerwatch"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/observe"
+	"mailproof/system/watch/readerwatch"
 )
 
 // This needs no server. TestDashboardAndRulesNameWhatIsExported compares the page with running services.

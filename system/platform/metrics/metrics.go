@@ -147,17 +147,25 @@ func (s *Set) Start(lane string, retryQueues []string) {
 	for _, answer := range []string{"won", "settled", "later"} {
 		s.claims.WithLabelValues(lane, answer)
 	}
-	for _, outcome := range []string{"accepted", "transient", "permanent", "ambiguous", "sender-rejected"} {
-		s.sends.WithLabelValues(lane, outcome)
-	}
 	for _, result := range []string{"ok", "stale"} {
 		s.acks.WithLabelValues(lane, result)
 	}
 	s.returned.WithLabelValues(lane)
+	s.revived.WithLabelValues(lane, "delivery_limit")
+	s.panics.WithLabelValues("lane " + lane)
+	s.slow.WithLabelValues(lane)
+	s.LanePaused(lane, false)
+	s.StartEmails(lane)
+}
+
+// StartEmails is [Set.Start] for a lane whose emails the workers of another one send.
+func (s *Set) StartEmails(lane string) {
+	for _, outcome := range []string{"accepted", "transient", "permanent", "ambiguous", "sender-rejected"} {
+		s.sends.WithLabelValues(lane, outcome)
+	}
 	for _, cause := range []string{"dead", "bad-address", "unreadable", "failed"} {
 		s.deadLetters.WithLabelValues(lane, cause)
 	}
-	s.revived.WithLabelValues(lane, "delivery_limit")
 	for _, c := range []*prometheus.CounterVec{s.stops, s.throttles, s.held, s.postponed, s.budget.waits} {
 		c.WithLabelValues(lane)
 	}
@@ -165,9 +173,6 @@ func (s *Set) Start(lane string, retryQueues []string) {
 		h.WithLabelValues(lane)
 	}
 	s.inFlight.WithLabelValues(lane)
-	s.panics.WithLabelValues("lane " + lane)
-	s.slow.WithLabelValues(lane)
-	s.LanePaused(lane, false)
 }
 
 // StartRequests exports the counter of requests at zero.

@@ -13,7 +13,6 @@ import (
 	"mailproof/system/platform/retry"
 	"mailproof/system/sending/budget"
 	"mailproof/system/sending/failover"
-	"mailproof/system/sending/lanelate"
 	"mailproof/system/sending/standby"
 	"mailproof/system/sending/worker"
 )
@@ -39,8 +38,7 @@ type Process struct {
 	BackupAfter              time.Duration
 	Budget                   *budget.Budget // of the primary
 	Budgets                  budget.Store
-	Choice                   func(context.Context) (string, error)         // see [failover.Store.Choice]
-	LongestWaits             func(context.Context) (lanelate.Waits, error) // see [lanelate.Postgres.LongestWaits]
+	Choice                   func(context.Context) (string, error) // see [failover.Store.Choice]
 	Alerts                   *alerts.Raiser
 	Metrics                  *metrics.Set
 	Log                      *slog.Logger
@@ -84,17 +82,12 @@ func (a *Accounts) Add(providers []worker.Provider, name string, connections []s
 	return append(providers, worker.Provider{Name: name, Sender: sender, Account: a.accounts[name]}), nil
 }
 
-// Run runs the router, the budgets and the watches for overdue emails and for lanes that are cut off, until ctx ends.
+// Run runs the router, the budgets and the watch for lanes that are cut off, until ctx ends.
 func (a *Accounts) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, b := range a.budgets {
 		running.Go(func() { b.Run(ctx, a.process.Alerts, a.process.Metrics) })
 	}
-	watch := lanelate.Watch{
-		LongestWaits: a.process.LongestWaits, Incident: a.process.Budget.SharedIncident, Raise: a.process.Alerts.Raise,
-		Metrics: a.process.Metrics, Log: a.process.Log,
-	}
-	running.Go(func() { watch.Run(ctx) })
 	running.Go(func() { a.Standby.Run(ctx) })
 	a.Router.Run(ctx)
 	running.Wait()

@@ -19,7 +19,6 @@ import (
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/retry"
-	"mailproof/system/sending/outage"
 	"mailproof/system/sending/sms"
 )
 
@@ -97,7 +96,7 @@ func needsDeadLetter(r delivery.Row) bool { return r.Status == delivery.Dead && 
 
 // isBadAddressOfCampaign reports a DEAD row that pages nobody by itself: package campaignwatch judges their share.
 func isBadAddressOfCampaign(r delivery.Row) bool {
-	return r.Status == delivery.Dead && r.CampaignID != nil && outage.BlamesAddress(Reason(r), r.Recipient)
+	return r.Status == delivery.Dead && r.CampaignID != nil && blamesAddress(Reason(r), r.Recipient)
 }
 
 // Alert returns the alert for an email whose state an operator must see. Finding

@@ -28,6 +28,7 @@ import (
 	"mailproof/system/sending/dlq"
 	"mailproof/system/sending/failover"
 	"mailproof/system/sending/worker"
+	"mailproof/system/watch/lanelate"
 )
 
 const (
@@ -124,7 +125,7 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	p.accounts = accounts.New(accounts.Process{
 		Name: fmt.Sprint("process", n+1), From: from,
 		SendDeadline: w.configured.sendDeadline, DotTimeout: w.configured.dotTimeout, BackupAfter: w.configured.backupAfter,
-		Budget: p.budget, Budgets: p.store, Choice: p.store.choice, LongestWaits: p.store.longestWaits,
+		Budget: p.budget, Budgets: p.store, Choice: p.store.choice,
 		Alerts: p.alerts, Metrics: count, Log: quiet,
 	}, logins...)
 	w.running.Go(func() { p.budget.Run(ctx, p.alerts, count) })
@@ -138,6 +139,8 @@ func (w *world) startProcess(ctx context.Context, n int) {
 	}
 	require.NoError(w.t, p.accounts.Router.Load(ctx))
 	w.running.Go(func() { p.accounts.Run(ctx) })
+	lateLanes := lanelate.Watch{LongestWaits: p.store.longestWaits, Incident: p.budget.SharedIncident, Raise: p.alerts.Raise, Metrics: count, Log: quiet}
+	w.running.Go(func() { lateLanes.Run(ctx) })
 }
 
 // readGauges notes while notifyd_provider_in_use or notifyd_backup_healthy calls a provider failed.

@@ -11,7 +11,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/rowmodel"
 	"mailproof/system/sending/budget"
-	"mailproof/system/sending/lanelate"
+	"mailproof/system/watch/lanelate"
 )
 
 // email is a customer's email: its row, and what the servers saw of it. world.mu guards it.

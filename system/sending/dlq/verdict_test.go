@@ -1,4 +1,4 @@
-package outage
+package dlq
 
 import (
 	"errors"
@@ -43,7 +43,7 @@ func TestWhichRejectionsAreVerdictsOnAnAddress(t *testing.T) {
 	} {
 		for _, f := range failures {
 			stored := (&mail.PermanentError{Failure: f}).Error()
-			require.Equal(t, isVerdict, failure{Recipient: recipient, Reply: stored, Permanent: true}.isVerdictOnAddress(), stored)
+			require.Equal(t, isVerdict, IsVerdictOnAddress(stored, recipient), stored)
 		}
 	}
 }
@@ -56,10 +56,10 @@ func TestWhichTemporaryRejectionsBlameTheAddress(t *testing.T) {
 		"transient at rcpt: 452 4.3.1: Insufficient system storage":                  false,
 		"transient at rcpt: 450 4.2.0: Greylisted":                                   false,
 
-		mailboxFull: true,
-		policyDown:  false,
-		refused:     false,
+		"transient at rcpt: 452 4.2.2: Mailbox full":                 true,
+		"transient at rcpt: 451 4.3.5: Server configuration problem": false,
+		"transient at connect: connection refused":                   false,
 	} {
-		require.Equal(t, want, BlamesAddress(stored, "anna@example.test"), stored)
+		require.Equal(t, want, blamesAddress(stored, "anna@example.test"), stored)
 	}
 }

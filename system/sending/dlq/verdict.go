@@ -1,4 +1,4 @@
-package outage
+package dlq
 
 import (
 	"regexp"
@@ -24,10 +24,10 @@ func parseReply(stored, class string) (mail.Stage, smtpreply.Reply) {
 	return mail.Stage(parts[2]), smtpreply.Reply{Code: code, Enhanced: parts[4], Text: parts[5]}
 }
 
-// isVerdictOnAddress reports a permanent rejection that says nothing about emails to other recipients.
-func (f failure) isVerdictOnAddress() bool {
-	stage, reply := parseReply(f.Reply, "permanent")
-	if !f.Permanent || stage == "" {
+// IsVerdictOnAddress reports whether a stored error is a permanent rejection that says nothing about emails to other recipients.
+func IsVerdictOnAddress(stored, recipient string) bool {
+	stage, reply := parseReply(stored, "permanent")
+	if stage == "" {
 		return false
 	}
 	switch {
@@ -36,7 +36,7 @@ func (f failure) isVerdictOnAddress() bool {
 	case stage == mail.StageResponse: // Resend names the field that it rejects
 		return strings.Contains(reply.Text, "`to`")
 	}
-	recipient := logging.Mask(f.Recipient) // as the stored reply quotes it
+	recipient = logging.Mask(recipient) // as the stored reply quotes it
 	cause := reply.Cause(recipient)
 	if cause.IsBadAddress() || reply.IsSuppressed(recipient) || reply.IsMailboxFull(recipient) {
 		return true
@@ -45,12 +45,12 @@ func (f failure) isVerdictOnAddress() bool {
 	return stage == mail.StageRcpt && reply.Code >= 550 && reply.Code <= 553 && cause == smtpreply.Unclear
 }
 
-// BlamesAddress reports whether the last error of a DEAD row is such a rejection, or a temporary one with the same words.
+// blamesAddress reports whether the last error of a DEAD row is such a rejection, or a temporary one with the same words.
 // By default, Postfix rejects a domain that does not exist with 450.
-func BlamesAddress(lastError, recipient string) bool {
+func blamesAddress(lastError, recipient string) bool {
 	stage, reply := parseReply(lastError, "transient")
 	if stage != mail.StageRcpt {
-		return failure{Permanent: true, Reply: lastError, Recipient: recipient}.isVerdictOnAddress()
+		return IsVerdictOnAddress(lastError, recipient)
 	}
 	recipient = logging.Mask(recipient)
 	asPermanent := smtpreply.Reply{Code: 550, Text: reply.Text}

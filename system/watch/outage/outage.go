@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"mailproof/system/delivery"
+	"mailproof/system/sending/dlq"
 )
 
 const (
@@ -113,7 +114,7 @@ func (h *history) read(ctx context.Context, db delivery.DB, until time.Time) err
 }
 
 func (h *history) add(f failure) {
-	if f.isVerdictOnAddress() { // it also explains the earlier failures of this recipient
+	if f.Permanent && dlq.IsVerdictOnAddress(f.Reply, f.Recipient) { // it also explains the earlier failures of this recipient
 		delete(h.failedAt, f.Recipient)
 		return
 	}

@@ -1,0 +1,38 @@
+package monolith
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func (s *shop) awaitMetrics(lines ...string) {
+	s.t.Helper()
+	for _, line := range lines {
+		s.eventually("/metrics has "+line, func() bool {
+			resp, err := http.Get(s.url + "/metrics")
+			require.NoError(s.t, err)
+			defer resp.Body.Close()
+			text, err := io.ReadAll(resp.Body)
+			require.NoError(s.t, err)
+			return strings.Contains(string(text), "\n"+line)
+		})
+	}
+}
+
+func TestTheRulesFindTheirGauges(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, map[string]string{"POLICY": "at-most-once"})
+	for id, status := range map[string]string{"o1": "UNKNOWN", "o2": "DEAD"} {
+		_, err := s.Place(t.Context(), id, details("ann"))
+		require.NoError(t, err)
+		s.exec(`UPDATE notifications SET status = $1 WHERE booking_id = $2`, status, id)
+	}
+	s.run().awaitMetrics(
+		`notifyd_mails_unknown{lane="ticket"} 1`, `notifyd_oldest_unknown_seconds{lane="ticket"}`, `notifyd_mails_dead{lane="ticket"} 1`,
+		`notifyd_mails_waiting{lane="ticket"} 0`, `notifyd_limit_seconds{limit="lease"} 600`, `notifyd_db_pool_wait_seconds_total{pool="main"}`,
+	)
+}
