@@ -145,6 +145,30 @@ groups:
         annotations:
           summary: "The backup provider has failed, and may not take over. The table alerts has the reason."
           runbook: docs/runbooks/README.md#backupproviderfailed
+      - alert: ProviderForced
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="provider-forced"} > 0 unless notifyd_alerts_total{kind="provider-forced"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="provider-forced"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="provider-forced"}[15m])
+          ) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "An operator has forced the primary provider, so the backup cannot take over."
+          runbook: docs/runbooks/README.md#providerforced
+      - alert: ProviderLimit
+        expr: |-
+          sum(
+            (notifyd_alerts_total{kind="provider-limit"} > 0 unless notifyd_alerts_total{kind="provider-limit"} offset 15m
+              unless on (job, instance) time() - process_start_time_seconds > 900)
+            or (notifyd_alerts_total{kind="provider-limit"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
+            or increase(notifyd_alerts_total{kind="provider-limit"}[15m])
+          ) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "A provider's rate limit or daily quota slows sending down. The table alerts has its reply."
+          runbook: docs/runbooks/README.md#providerlimit
       - alert: UrgentEmailWaits
         expr: |-
           sum(
@@ -289,7 +313,7 @@ groups:
           ) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "A defect in notifyd ended a message, a request or a round of {{ $labels.task }}. The log has the stack."
+          summary: "A defect ended a message, a request or a round of {{ $labels.task }}. The log has the stack."
           runbook: docs/runbooks/README.md#panicked
       - alert: QueueConflict
         expr: |-
@@ -456,11 +480,12 @@ groups:
           summary: "{{ $labels.instance }} cannot read its gauges from {{ $labels.source }}, so the rules on them may stay silent."
           runbook: docs/runbooks/README.md#samplesfailing
       - alert: ServiceDown
-        # Delete the last line of the expression if you run no bookingd.
+        # A target fails, a job of the last day has vanished, or there is no sender at all.
         expr: >-
-          up{job=~"bookingd|notifyd"} == 0
-          or on (job) label_replace(absent(notifyd_limit_seconds), "job", "notifyd", "", "")
-          or on (job) label_replace(absent(outbox_relay_leading), "job", "bookingd", "", "")
+          up{job=~"bookingd|notifyd|monolithd"} == 0
+          or on (job) (count by (job) (last_over_time(notifyd_limit_seconds[1d])) unless count by (job) (notifyd_limit_seconds))
+          or on (job) (count by (job) (last_over_time(outbox_relay_leading[1d])) unless count by (job) (outbox_relay_leading))
+          or on () label_replace(absent(notifyd_limit_seconds), "job", "notifyd or monolithd", "", "")
         for: 1m
         labels: {severity: page}
         annotations:

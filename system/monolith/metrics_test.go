@@ -1,8 +1,11 @@
 package monolith
 
 import (
+	"encoding/json"
 	"io"
 	"net/http"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -35,4 +38,27 @@ func TestTheRulesFindTheirGauges(t *testing.T) {
 		`notifyd_mails_unknown{lane="ticket"} 1`, `notifyd_oldest_unknown_seconds{lane="ticket"}`, `notifyd_mails_dead{lane="ticket"} 1`,
 		`notifyd_mails_waiting{lane="ticket"} 0`, `notifyd_limit_seconds{limit="lease"} 600`, `notifyd_db_pool_wait_seconds_total{pool="main"}`,
 	)
+}
+
+func TestEachPanelAboveThoseOfThePipelineHasASeries(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../../docs/operations/dashboard.json")
+	require.NoError(t, err)
+	var dashboard struct {
+		Panels []struct {
+			Title   string
+			Targets []struct{ Expr string }
+		}
+	}
+	require.NoError(t, json.Unmarshal(text, &dashboard))
+	s := startShop(t, map[string]string{"WEBHOOK_ADDR": "127.0.0.1:0"})
+	metric := regexp.MustCompile(`\b(notifyd|process|outbox|booking)_\w+`)
+	for _, panel := range dashboard.Panels {
+		if strings.HasPrefix(panel.Title, "Only the pipeline") {
+			return
+		}
+		if len(panel.Targets) > 0 {
+			s.awaitMetrics(metric.FindString(panel.Targets[0].Expr))
+		}
+	}
 }

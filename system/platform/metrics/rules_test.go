@@ -5,11 +5,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"mailproof/system/delivery/alerts"
 )
 
 // series has a value for each minute, in promtool's notation: "0x9" is ten zeros, "0+5x9" rises by five, and "_x9" is
@@ -82,7 +85,10 @@ func claimsOfUpTo30s(lease string) series {
 	}
 }
 
-const withoutOutcome = "booking_tickets_without_outcome"
+const (
+	withoutOutcome = "booking_tickets_without_outcome"
+	monolithd      = `notifyd_limit_seconds{job="monolithd"}`
+)
 
 func longestWait(lane string) string {
 	return fmt.Sprintf("notifyd_longest_wait_seconds{lane=%q}", lane)
@@ -119,6 +125,8 @@ var ruleCases = map[string][]ruleCase{
 	"MailOutage":       alertCases("mail-outage"),
 	"UrgentEmailWaits": alertCases("urgent-waiting"),
 	"InstanceCutOff":   alertCases("instance-cut-off"),
+	"ProviderForced":   alertCases("provider-forced"),
+	"ProviderLimit":    alertCases("provider-limit"),
 	"RelayRejectsAll":  alertCases("relay-rejects-all"),
 	"CampaignFailing":  alertCases("campaign-failing"),
 	"MailDead":         alertCases("mail-dead"),
@@ -176,6 +184,10 @@ var ruleCases = map[string][]ruleCase{
 	"ServiceDown": {
 		{"bookingd vanishes", series{"notifyd_limit_seconds": "1x9", "outbox_relay_leading": "1x4 stale"}, []int{6}, []int{5}},
 		{"notifyd vanishes", series{"notifyd_limit_seconds": "1x4 stale", "outbox_relay_leading": "1x9"}, []int{6}, []int{5}},
+		{"monolithd alone", series{monolithd: "1x9", `up{job="monolithd"}`: "1x9"}, nil, []int{0, 2, 9}},
+		{"monolithd vanishes beside notifyd", series{monolithd: "1x4 stale", `notifyd_limit_seconds{job="notifyd"}`: "1x1500"}, []int{6, 1400}, []int{5, 1500}},
+		{"the only sender stays away", series{monolithd: "1x4 stale"}, []int{6, 1500}, []int{5}},
+		{"one of two monolithd fails", series{monolithd: "1x9", `up{job="monolithd",instance="2"}`: "1x4 0x4"}, []int{6}, []int{5}},
 		{"a scrape fails", series{"notifyd_limit_seconds": "1x9", "outbox_relay_leading": "1x9", `up{job="notifyd"}`: "1x4 0x4"}, []int{6}, []int{5}},
 	},
 }
@@ -203,6 +215,25 @@ func TestEveryRuleHasCases(t *testing.T) {
 		require.NotEmpty(t, ruleCases[name], name)
 	}
 	require.Equal(t, len(ruleCases), len(rules))
+}
+
+// ruleOfKind has the alerts whose rule reads a gauge or another counter.
+var ruleOfKind = map[alerts.Kind]string{
+	alerts.MailUnknown: "MailUnknown", alerts.TaskPanicked: "Panicked", alerts.EventDead: "OutboxEventDead", alerts.SMSFailed: "MessagesReturned",
+	alerts.SenderRejected: "LanePaused", alerts.MailServerUnavailable: "LanePaused", alerts.LaneLate: "LaneLate", alerts.NotReady: "ServiceNotReady",
+	alerts.ProviderFailover: "BackupProviderInUse", alerts.BackupFailed: "BackupProviderFailed", alerts.LogReaderFailing: "LogReaderFailing",
+}
+
+func TestEveryKindOfAlertHasARule(t *testing.T) {
+	rules := shippedRules(t)
+	for _, kind := range alerts.Kinds() {
+		if name, ok := ruleOfKind[alerts.Kind(kind)]; ok {
+			require.NotEmpty(t, rules[name], kind)
+		} else {
+			isCounted := regexp.MustCompile(`kind=~?"([a-z|-]+\|)?` + kind + `["|]`).MatchString(fmt.Sprint(rules))
+			require.True(t, isCounted, kind)
+		}
+	}
 }
 
 // Each rule gets a file of its own, because promtool evaluates all rules of a file for each case.
