@@ -66,7 +66,7 @@ build() {
   cp -R README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs "$doc/"
   GOOS=$os GOARCH=$arch licences $packages >"$doc/THIRD-PARTY-LICENSES"
   [ "$os" != windows ] || return 0
-  if [ "$os" = linux ]; then mkdir -p "$doc/packaging" && cp -R packaging/postfix "$doc/packaging/"; fi
+  if [ "$os" = linux ]; then mkdir -p "$doc/packaging" && cp -R packaging/postfix packaging/monolithd.service "$doc/packaging/"; fi
 
   mkdir -p "$tree/bin" "$tree/${bash_completion%/*}" "$tree/${zsh_completion%/*}" "$tree/${fish_completion%/*}"
   for name in $programs; do ln -s "../lib/mailproof/$name" "$tree/bin/$name"; done

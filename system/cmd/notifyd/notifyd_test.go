@@ -180,6 +180,20 @@ func TestStartsBeforeItsTables(t *testing.T) {
 	n.await("ready")
 }
 
+// After monolithd, the tables are in its schema, which the URL does not name.
+func TestTakesOverInTheSchemaOfMonolithd(t *testing.T) {
+	t.Parallel()
+	database := servers.EmptyDatabase(t)
+	p := newPlaceOn(t, database+"&search_path=mailproof", smtp.Options{})
+	p.migrate()
+	n := p.launch("", map[string]string{"NOTIFYD_DATABASE_URL": database})
+	n.await("ready")
+	p.eventually("the relay has found its table", func() bool {
+		_, metrics := n.get("/metrics")
+		return strings.Contains(metrics, "\nnotifyd_outbox_relay_leading 1")
+	})
+}
+
 // A wrong environment is named whole, on stderr, before anything starts.
 func TestWrongEnvironment(t *testing.T) {
 	p := &place{t: t, env: map[string]string{"NOTIFYD_LEASE": "1s"}}
