@@ -188,9 +188,9 @@ func TestTakesOverInTheSchemaOfMonolithd(t *testing.T) {
 	p.migrate()
 	n := p.launch("", map[string]string{"NOTIFYD_DATABASE_URL": database})
 	n.await("ready")
-	p.eventually("the relay has found its table", func() bool {
+	p.eventually("the relay has found its table", func() (bool, string) {
 		_, metrics := n.get("/metrics")
-		return strings.Contains(metrics, "\nnotifyd_outbox_relay_leading 1")
+		return strings.Contains(metrics, "\nnotifyd_outbox_relay_leading 1"), metrics
 	})
 }
 
