@@ -2,8 +2,6 @@ package contract
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -33,6 +31,8 @@ type Request struct {
 	// Name is the recipient's, for the header To. ReplyTo is one address, with or without a name.
 	Name    string `json:"name,omitempty"`
 	ReplyTo string `json:"reply_to,omitempty"`
+	// Reference names what it is about, such as an order's number. Several requests may share one.
+	Reference string `json:"reference,omitempty"`
 }
 
 // MaxRequestBytes limits the JSON of a request: the attachments in base64, and the fields.
@@ -56,6 +56,14 @@ func CheckRequestKey(key string) error {
 		return errors.New("key must be 1 to 200 letters, digits or characters of ._:@+=~- and begin with a letter or digit")
 	case strings.Contains(RequestKey(key), ":resend:"):
 		return errors.New(`key must not have "resend:" at its start or after a colon: notifyd send-again makes such keys`)
+	}
+	return nil
+}
+
+// CheckReference refuses a reference that no request can have.
+func CheckReference(reference string) error {
+	if err := checkID(reference); err != nil {
+		return fmt.Errorf("reference %w", err)
 	}
 	return nil
 }
@@ -94,7 +102,10 @@ func (r Request) Validate() error {
 			return fmt.Errorf("%s %w", f[0], err)
 		}
 	}
-	if _, err := r.Data.Decode(); err != nil {
+	if err := CheckReference(cmp.Or(r.Reference, "none")); err != nil {
+		return err
+	}
+	if err := r.Data.check(); err != nil {
 		return fmt.Errorf("data: %w", err)
 	}
 	switch {
@@ -166,45 +177,4 @@ func (r Request) checkAttachments() error {
 		return fmt.Errorf("%w: attachments have %d bytes, the limit is %d", ErrTooLarge, size, MaxAttachmentBytes)
 	}
 	return nil
-}
-
-// Digest is equal for two requests that ask for the same, however their JSON is written. Digests
-// are stored: a later field must count only if it is set.
-func (r Request) Digest() ([]byte, error) {
-	r.Channel, r.Generation, r.Data = cmp.Or(r.Channel, Email), max(r.Generation, 1), cmp.Or(r.Data, "{}")
-	r.SendAfter, r.ExpiresAt = inUTC(r.SendAfter), inUTC(r.ExpiresAt)
-	sum := sha256.New()
-	if err := json.NewEncoder(sum).Encode(r); err != nil {
-		return nil, err
-	}
-	return sum.Sum(nil), nil
-}
-
-func inUTC(t *time.Time) *time.Time {
-	if t == nil {
-		return nil
-	}
-	return new(t.UTC())
-}
-
-// RequestPayload is the payload of a request's row.
-type RequestPayload struct {
-	Template string `json:"template"`
-	Data     Fields `json:"data,omitempty"`
-	// Recipient is an object here and a string in [EventData]. So a release that knows only tickets
-	// cannot read this payload, and makes the row DEAD instead of sending it as a ticket.
-	Recipient struct {
-		Locale string `json:"locale,omitempty"`
-	} `json:"recipient"`
-	// Attachments is their number. They are in a table of their own.
-	Attachments int    `json:"attachments,omitempty"`
-	Name        string `json:"name,omitempty"`
-	ReplyTo     string `json:"reply_to,omitempty"`
-}
-
-// Payload returns what the row needs to render the request.
-func (r Request) Payload() RequestPayload {
-	p := RequestPayload{Template: r.Template, Data: r.Data, Attachments: len(r.Attachments), Name: r.Name, ReplyTo: r.ReplyTo}
-	p.Recipient.Locale = r.Locale
-	return p
 }

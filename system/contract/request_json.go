@@ -23,7 +23,7 @@ func DecodeRequest(body []byte) (Request, error) {
 	err := eachMember(body, "the request", map[string]any{
 		"key": &r.Key, "to": &r.To, "template": &r.Template, "data": &r.Data, "channel": &r.Channel, "locale": &r.Locale,
 		"urgent": &r.Urgent, "send_after": &r.SendAfter, "expires_at": &r.ExpiresAt, "attachments": (*attachments)(&r.Attachments),
-		"booking_id": &r.BookingID, "generation": &r.Generation, "name": &r.Name, "reply_to": &r.ReplyTo,
+		"booking_id": &r.BookingID, "generation": &r.Generation, "name": &r.Name, "reply_to": &r.ReplyTo, "reference": &r.Reference,
 	})
 	if err != nil {
 		return r, err

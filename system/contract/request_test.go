@@ -67,7 +67,7 @@ func TestDigest(t *testing.T) {
 	digest := func(more string) string {
 		r, err := DecodeRequest([]byte("{" + more + reset + "}"))
 		require.NoError(t, err, more)
-		sum, err := r.Digest()
+		sum, _, err := r.Stored()
 		require.NoError(t, err)
 		return hex.EncodeToString(sum)
 	}
@@ -109,7 +109,9 @@ func TestDigest(t *testing.T) {
 // A release that knows only tickets reads each payload as EventData.
 func TestARequestCannotBeReadAsATicket(t *testing.T) {
 	t.Parallel()
-	payload, err := json.Marshal(Request{Template: "reset"}.Payload())
+	_, stored, err := Request{Template: "reset"}.Stored()
+	require.NoError(t, err)
+	payload, err := json.Marshal(stored)
 	require.NoError(t, err)
 	require.Error(t, json.Unmarshal(payload, new(EventData)))
 }

@@ -28,7 +28,7 @@ func TestDigestsAreTheSameWithEachGo(t *testing.T) {
 	} {
 		r, err := DecodeRequest([]byte("{" + reset + "," + c.members + "}"))
 		require.NoError(t, err, c.name)
-		sum, err := r.Digest()
+		sum, _, err := r.Stored()
 		require.NoError(t, err, c.name)
 		assert.Equal(t, c.want, hex.EncodeToString(sum[:8]), c.name)
 	}

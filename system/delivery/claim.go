@@ -56,11 +56,11 @@ var claimBriefly = strings.Replace(sqlClaim, "WHERE ", "WHERE set_config('lock_t
 func (s *Store) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error) {
 	var last Claim
 	for range claimRounds {
-		won, err := s.one(ctx, claimBriefly, id, s.cfg.Lease, s.resendable, claimID, s.cfg.MarketingProvider)
+		won, err := s.one(ctx, claimBriefly, id, s.cfg.Lease, s.resendable, claimID, s.cfg.MarketingProvider, s.cfg.MaxAttempts)
 		if err == nil {
 			return s.won(won), nil
 		}
-		locked := isLockTimeout(err)
+		locked := IsLockTimeout(err)
 		if !locked && !errors.Is(err, ErrNoRow) {
 			return Claim{}, wrapID("claim", id, err)
 		}
@@ -80,7 +80,8 @@ func (s *Store) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error)
 	return last, nil
 }
 
-func isLockTimeout(err error) bool {
+// IsLockTimeout reports that a statement has given up waiting for a lock.
+func IsLockTimeout(err error) bool {
 	pg, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && pg.Code == "55P03"
 }

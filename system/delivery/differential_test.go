@@ -226,7 +226,7 @@ func appendStates(out []rowmodel.Row, r rowmodel.Row, clock bool) []rowmodel.Row
 	return out
 }
 
-const emptyTables = `TRUNCATE notifications, stopped_campaigns, alerts, notification_mails, cancelled_bookings, cancellation_holds, provider_deliveries, bounced_copies, failed_attempts`
+const emptyTables = `TRUNCATE notifications, notification_requests, stopped_campaigns, alerts, notification_mails, cancelled_bookings, cancellation_holds, provider_deliveries, bounced_copies, failed_attempts`
 
 // restoreTable brings back what fillTable made last.
 func restoreTable(t *testing.T, pool *pgxpool.Pool, s *Store) {
@@ -360,7 +360,7 @@ func diffEvents() []diffEvent {
 			return err == nil && out[0].New, err
 		}, model: rowmodel.Model.Insert},
 		{name: "claim", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			_, err := s.one(ctx, sqlClaim, r.ID, s.cfg.Lease, s.resendable, uuid.New(), "")
+			_, err := s.one(ctx, sqlClaim, r.ID, s.cfg.Lease, s.resendable, uuid.New(), "", diffLimit)
 			if errors.Is(err, ErrNoRow) {
 				return false, nil
 			}
@@ -454,7 +454,7 @@ func batchEvents() []diffEvent {
 			return rows, err
 		}, model: rowmodel.Model.Claim},
 		{name: "claim_group", batch: func(ctx context.Context, s *Store, _ int) ([]Row, error) {
-			return grouped(ctx, s, sqlClaimGroup, scanWithMail, s.cfg.Lease, s.resendable, []uuid.UUID{}, "")
+			return grouped(ctx, s, sqlClaimGroup, scanWithMail, s.cfg.Lease, s.resendable, []uuid.UUID{}, "", diffLimit)
 		}, model: rowmodel.Model.Claim},
 		{name: "cancel_campaign_group", batch: func(ctx context.Context, s *Store, _ int) ([]Row, error) {
 			return grouped(ctx, s, s.statement(sqlCancelCampaignGroup), scanRow)
@@ -572,6 +572,13 @@ func cancelEvents() []diffEvent {
 		cancel("cancel of an older generation", "", diffGeneration-1, rowmodel.Model.CancelOld),
 		cancel("cancel_booking", " of another email", diffGeneration, rowmodel.Model.CancelRow),
 		cancel("cancel_booking of an older generation", " of another email", diffGeneration-1, rowmodel.Model.CancelOld),
+		{name: "cancel_requests", batch: func(ctx context.Context, s *Store, rows int) ([]Row, error) {
+			keys := make([]string, rows)
+			for i := range keys {
+				keys[i] = fmt.Sprintf("key-%d", i)
+			}
+			return s.rows(ctx, sqlCancelRequests, keys, diffLimit)
+		}, model: rowmodel.Model.CancelRow},
 	}
 }
 

@@ -37,8 +37,11 @@
 //	erase_cancel     the rows of one person                               as cancel; erase then empties them
 //	expire           W past expires_at                                    EXPIRED (UNKNOWN with unsettled > 0)
 //	give_up          W, a channel that has no sender                      *end*
-//	admit            PENDING, unchecked (its limit is 0)                  limit = attempts + N; not in rowmodel
+//	claim            unchecked (its limit is 0)                           as above, and limit = attempts + N; not in rowmodel
+//	transient        unchecked before its claim, its template unfit       PENDING and unchecked; not in rowmodel
+//	admit            PENDING, unchecked                                   limit = attempts + N; not in rowmodel
 //	refuse           PENDING, unchecked                                   DEAD, at once or after a wait; not in rowmodel
+//	replace          PENDING, never claimed, no cancellation              other values, unchecked; monolithd's SQL, not in rowmodel
 //	replay           DEAD, no cancel request                              PENDING; limit = attempts + N; token kept
 //	found            UNKNOWN                                              SENT
 //	proven_absent    UNKNOWN, the token that the proof covers             CANCELLED if requested, else PENDING; unsettled 0, limit ≥ attempts + 1
@@ -109,7 +112,7 @@
 // (differential_test.go). store_test.go and failover_test.go test what depends on time:
 // leases, a takeover after a restart or failover of the database, and the sweeper's grace.
 //
-// A request of any service is an insert and a cancel like these (request.go). The same is true of a
+// A request of any service is an insert and a cancel like these, in SQL functions (request.go). The same is true of a
 // booking's reminder or SMS whose cancellation came first (late.go).
 //
 // insert, cancel and the statements of requests take a whole batch of events, and a single event is a batch

@@ -108,7 +108,7 @@ func TestOnlyAClaimUnderTheDotRuleIsTakenFromItsLease(t *testing.T) {
 	for _, isEarlierRelease := range []bool{true, false, true, true, false} {
 		b.leaseRunsOut(id)
 		if isEarlierRelease {
-			must(b.one(t.Context(), earlierClaim, id, testLease, b.resendable, uuid.New(), ""))(t)
+			must(b.one(t.Context(), earlierClaim, id, testLease, b.resendable, uuid.New(), "", 1))(t)
 			b.leaseRuns(id)
 		} else {
 			b.claim(id)

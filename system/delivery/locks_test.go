@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"testing"
-	"time"
 	"uuid"
 
 	"github.com/stretchr/testify/require"
@@ -28,7 +27,7 @@ func TestBatchesLockInTheOrderOfTheKeys(t *testing.T) {
 		"rows of cancelled requests": {"notifications", cancelRequests},
 		"keys of cancelled requests": {"notification_requests", cancelRequests},
 		"repeated requests": {"notification_requests", func(s *Store, _ []uuid.UUID) error {
-			_, err := s.RequestEach(t.Context(), requests, time.Now())
+			_, err := s.RequestEach(t.Context(), requests)
 			return err
 		}},
 		"cancelled bookings": {"notifications", func(s *Store, _ []uuid.UUID) error {
@@ -64,7 +63,7 @@ func TestRetentionDoesNotWaitForTheKeyOfARequest(t *testing.T) {
 	b.insert(withoutKey)
 
 	batch, retention := b.begin(), b.begin()
-	must(b.On(batch).Request(t.Context(), invoice("locked"), time.Now(), false))(t)
+	must(b.On(batch).Request(t.Context(), invoice("locked"), false))(t)
 	must(retention.Exec(t.Context(), sqlLimitLockWait, batchLockTimeout))(t)
 	require.EqualValues(t, 2, must(b.On(retention).DeleteFinished(t.Context(), 0, 10))(t))
 	require.NoError(t, batch.Commit(t.Context()))
@@ -87,10 +86,10 @@ func TestABatchNamesItsKeysThatWaitForAnyKindOfLock(t *testing.T) {
 	b.request(invoice("locked"))
 	locker := b.begin()
 	for _, key := range []string{"locked", "uncommitted"} {
-		must(b.On(locker).Request(t.Context(), invoice(key), time.Now(), false))(t)
+		must(b.On(locker).Request(t.Context(), invoice(key), false))(t)
 	}
 	requests := []NewRequest{{Request: invoice("uncommitted")}, {Request: invoice("locked")}, {Request: invoice("free")}}
-	results, err := b.RequestEach(lockwait.Brief(t.Context()), requests, time.Now())
+	results, err := b.RequestEach(lockwait.Brief(t.Context()), requests)
 	var named *lockwait.Error[string]
 	require.ErrorAs(t, err, &named)
 	require.Equal(t, []string{"request:locked", "request:uncommitted"}, named.Items, "the probe finds the first, and halving the second")

@@ -159,11 +159,12 @@ FROM notifications n WHERE n.dedupe_key = $1`
 	// sqlSendAgain: absent → PENDING under the next key of the intent (OB-12).
 	sqlSendAgain = `-- send_again
 INSERT INTO notifications AS n
-  (id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit)
+  (id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit, unchecked)
 SELECT $2, o.dedupe_key || ':resend:' || (1 + (SELECT coalesce(max(split_part(r.dedupe_key, ':resend:', 2)::int), 0)
     FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("o") + `))),
   o.booking_id, o.campaign_id, 'resend:' || $2::uuid, o.type, o.channel, o.recipient,
-  CASE WHEN $4 THEN o.payload || '{"resend_note": true}' ELSE o.payload END, 'PENDING', o.generation, $3
+  CASE WHEN $4 THEN o.payload || '{"resend_note": true}' ELSE o.payload END, 'PENDING', o.generation, $3,
+  o.unchecked AND o.status <> 'SENT'
 FROM notifications o WHERE o.dedupe_key = $1
 RETURNING ` + columns
 )

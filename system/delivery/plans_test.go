@@ -3,7 +3,6 @@ package delivery
 import (
 	"fmt"
 	"testing"
-	"time"
 	"uuid"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -149,7 +148,7 @@ func TestPlansOfABatchAreGoodAfterGrowth(t *testing.T) {
 			const soFar = `SELECT sum(pg_stat_get_xact_tuples_returned(oid)) - $1 FROM pg_class WHERE relname ~ '^(notification|cancel)'`
 			require.NoError(t, tx.QueryRow(t.Context(), soFar, 0).Scan(&read))
 			must(tx.Exec(t.Context(), `INSERT INTO cancellation_holds SELECT 'booking:' || unnest($1::text[]), '', 2, true ON CONFLICT DO NOTHING`, keys))(t)
-			must(s.RequestEach(t.Context(), requests, time.Now()))(t)
+			must(s.RequestEach(t.Context(), requests))(t)
 			must(s.CancelEach(t.Context(), cancellations))(t)
 			must(s.CancelRequestedEach(t.Context(), keys))(t)
 			require.NoError(t, tx.QueryRow(t.Context(), soFar, read).Scan(&read))

@@ -81,7 +81,7 @@ func TestAnEarlierReleaseLeavesTheBackupsEmailsAlone(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, Idempotent)
 	earlierClaim := func(id uuid.UUID) error {
-		_, err := b.one(t.Context(), strings.Replace(sqlClaim, setProvider+",", "", 1), id, b.cfg.Lease, b.resendable, uuid.New())
+		_, err := b.one(t.Context(), strings.NewReplacer(setProvider+",", "", "$6", "$5").Replace(sqlClaim), id, b.cfg.Lease, b.resendable, uuid.New(), 1)
 		return err
 	}
 	require.NoError(t, earlierClaim(b.loseReplyAt("at the primary", "").ID))

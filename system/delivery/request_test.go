@@ -31,13 +31,13 @@ func reminder(key, booking string, generation int) contract.Request {
 
 func (b bench) request(r contract.Request) Requested {
 	b.t.Helper()
-	return must(b.Request(b.t.Context(), r, must(b.Now(b.t.Context()))(b.t), false))(b.t)
+	return must(b.Request(b.t.Context(), r, false))(b.t)
 }
 
 func (b bench) requireTaken(r contract.Request) {
 	b.t.Helper()
 	r.To = "other@example.test"
-	_, err := b.Request(b.t.Context(), r, time.Now(), false)
+	_, err := b.Request(b.t.Context(), r, false)
 	require.ErrorIs(b.t, err, ErrOtherRequest)
 }
 
@@ -105,7 +105,7 @@ func TestACancellationWaitsForARequestInProgress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, AtLeastOnce)
 			tx := b.begin()
-			made := must(b.On(tx).Request(t.Context(), reminder("r", "b1", 2), time.Now(), false))(t)
+			made := must(b.On(tx).Request(t.Context(), reminder("r", "b1", 2), false))(t)
 			var cancelling errgroup.Group
 			cancelling.Go(func() error { return cancel(b) })
 			b.waitsForLock(1)
@@ -189,13 +189,15 @@ func TestMigrationKeepsEarlierErasures(t *testing.T) {
 func runRequests(t *testing.T, s *Store) {
 	t.Helper()
 	ctx, r := t.Context(), reminder("explained", "3", 1)
-	must(s.RequestEach(ctx, []NewRequest{{Request: r}, {Request: invoice("2")}, {Request: invoice("wanted")}}, time.Now()))(t)
+	must(s.RequestEach(ctx, []NewRequest{{Request: r}, {Request: invoice("2")}, {Request: invoice("wanted")}}))(t)
 	must(s.CancelRequestedEach(ctx, []string{r.Key, "1", "never-seen"}))(t)
-	must(s.Request(ctx, invoice("never-seen"), time.Now(), false))(t)
+	must(s.Request(ctx, invoice("never-seen"), false))(t)
 	must(s.Requested(ctx, "1"))(t)
 	must(s.ClaimableRequests(ctx, map[contract.MailType]int{contract.Transactional: batch}, nil))(t)
 	must(s.Reopened(ctx, []string{"3", "never-seen"}))(t)
-	explainOnly(t, s, sqlFreeKey, []string{"request:4"})
+	must(s.State(ctx, "1"))(t)
+	must(s.InsertUnlessCancelled(ctx, []NewRow{ticket("late")}))(t)
+	require.NoError(t, s.noteLateRequests(ctx, lateRequests{keys: []string{"ticket:1"}}))
 	explainOnly(t, s, sqlLockCancelled, `{"5": 1, "6": 1}`)
 	explainOnly(t, s, sqlAttachments, "request:1")
 	explainOnly(t, s, sqlAttachmentsSize, "request:1", uuid.New())

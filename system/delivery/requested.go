@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -11,15 +12,12 @@ import (
 	"mailproof/system/contract"
 )
 
-// sqlGetRequest reads the rows of the requests in $1, with their second sendings. It does not look for those
-// where [Row.neverAttempted] holds.
-var sqlGetRequest = `-- get_request
-SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = ANY(ARRAY(
-  SELECT unnest(o.dedupe_key || CASE
-    WHEN (SELECT f.token = 0 AND f.status IN ('PENDING', 'CANCELLED') FROM notifications f WHERE f.dedupe_key = o.dedupe_key) THEN '{}'
-    ELSE ` + resendKeys("o") + ` END)
-  FROM unnest((SELECT $1::text[])) AS o(dedupe_key)))
-ORDER BY n.created_at`
+// sqlGetRequest reads the rows of the requests in $1, with their second sendings.
+const sqlGetRequest = `-- get_request
+SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = ANY((SELECT sending_keys($1))::text[]) ORDER BY n.created_at`
+
+const sqlRequestState = `-- request_state
+SELECT request_state($1)`
 
 const sqlGetDeleted = `-- get_deleted
 SELECT dedupe_key, coalesce(status, ''), created_at, coalesce(ended_at, created_at), coalesce(resent_key, ''), resent_at
@@ -33,6 +31,20 @@ type Requested struct {
 	New     bool // this call made the row
 	// Resends are its second sendings, the oldest first. Of the deleted ones, only the last that was SENT is known.
 	Resends []Requested
+	// State is that of [Store.State], if [NewRequest.WantsState] has asked for it.
+	State json.RawMessage
+}
+
+// State returns the JSON that tells the caller of a key what became of its request, or [ErrNoRow].
+func (s *Store) State(ctx context.Context, key string) (json.RawMessage, error) {
+	state, err := scalar[[]byte](ctx, s.db, sqlRequestState, contract.RequestKey(key))
+	if err == nil && state == nil {
+		err = ErrNoRow
+	}
+	if err != nil {
+		return nil, fmt.Errorf("state of %s: %w", contract.RequestKey(key), err)
+	}
+	return state, nil
 }
 
 // Requested returns the state of a caller's key, or [ErrNoRow].
@@ -50,9 +62,6 @@ func (s *Store) Requested(ctx context.Context, key string) (Requested, error) {
 
 // RequestedEach returns the states of those callers' keys that are known, by [contract.RequestKey].
 func (s *Store) RequestedEach(ctx context.Context, keys []string) (map[string]Requested, error) {
-	if len(keys) == 0 {
-		return nil, nil
-	}
 	keys = dedupeKeys(keys)
 	states, err := s.requested(ctx, keys)
 	if err != nil {
@@ -75,6 +84,9 @@ func (r Row) neverAttempted() bool {
 }
 
 func (s *Store) requested(ctx context.Context, keys []string) (map[string]Requested, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
 	rows, err := s.rows(ctx, sqlGetRequest, keys)
 	if err != nil {
 		return nil, err

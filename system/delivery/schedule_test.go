@@ -29,9 +29,7 @@ FROM generate_series(1, $1::int) i`, count)
 
 func requestReceipt(tb testing.TB, s *Store, key string) {
 	tb.Helper()
-	now, err := s.Now(tb.Context())
-	require.NoError(tb, err)
-	_, err = s.Request(tb.Context(), contract.Request{Key: key, To: "buyer@example.com", Template: "receipt"}, now, false)
+	_, err := s.Request(tb.Context(), contract.Request{Key: key, To: "buyer@example.com", Template: "receipt"}, false)
 	require.NoError(tb, err)
 }
 

@@ -3,7 +3,6 @@ package delivery
 import (
 	"context"
 	"fmt"
-	"uuid"
 
 	"mailproof/system/contract/address"
 )
@@ -21,26 +20,17 @@ const (
 	ErasedFirst LateRequest = "erased"
 )
 
-// sqlNoteLateRequest gives a tombstone the recipient and the type of its request, which a cancellation need not name.
-// It does so once, and not for an erased address, so that a repeated event undoes no erasure. It is no transition.
-// It leaves out a locked row, because no other message should wait for a note.
+// sqlNoteLateRequest tells tombstones that their requests have arrived: see the function in migration 00049.
 const sqlNoteLateRequest = `-- note_late_request
-UPDATE notifications n SET late_request = ($2::text[])` + ofRow + `,
-  type = ($5::text[])` + ofRow + `, channel = ($6::text[])` + ofRow + `,
-  recipient = CASE
-    WHEN erased_after(($7::text[])` + ofRow + `, '-infinity') THEN n.recipient
-    WHEN (SELECT x.address = '' FROM suppressions x WHERE x.address_hash = ($4::text[])` + ofRow + `) THEN n.recipient
-    ELSE ($3::text[])` + ofRow + ` END
-WHERE n.id = ANY(ARRAY(
-  SELECT n.id FROM notifications n WHERE ` + among + ` AND coalesce(n.event_id, n.late_request) IS NULL
-  FOR NO KEY UPDATE SKIP LOCKED))`
+SELECT note_late_request(key, is_stale, type, channel, recipient, hash, erasure_key)
+FROM unnest($1::text[], $2::boolean[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[])
+  AS u(key, is_stale, type, channel, recipient, hash, erasure_key)`
 
 // lateRequests are the arrays of sqlNoteLateRequest.
 type lateRequests struct {
-	ids                       []uuid.UUID
-	kinds, recipients, hashes []string
-	types, channels           []string
-	erasureKeys               []*string
+	keys, types, channels, recipients, hashes []string
+	areStale                                  []bool
+	erasureKeys                               []*string
 }
 
 // add ignores a row that is not the tombstone of a cancellation, or that has had its request.
@@ -49,12 +39,8 @@ func (l *lateRequests) add(found Row, request NewRow) {
 	if !isTombstone || found.LateRequest != NoRequest {
 		return
 	}
-	kind := FreshRequest
-	if request.Stale {
-		kind = StaleRequest
-	}
-	l.ids = append(l.ids, found.ID)
-	l.kinds = append(l.kinds, string(kind))
+	l.keys = append(l.keys, found.DedupeKey)
+	l.areStale = append(l.areStale, request.Stale)
 	l.recipients = append(l.recipients, request.Recipient)
 	l.types = append(l.types, string(request.Type))
 	l.channels = append(l.channels, string(request.Channel))
@@ -63,11 +49,11 @@ func (l *lateRequests) add(found Row, request NewRow) {
 }
 
 func (s *Store) noteLateRequests(ctx context.Context, l lateRequests) error {
-	if len(l.ids) == 0 {
+	if len(l.keys) == 0 {
 		return nil
 	}
-	if _, err := s.db.Exec(ctx, sqlNoteLateRequest, binary(l.ids), l.kinds, l.recipients, l.hashes, l.types, l.channels, l.erasureKeys); err != nil {
-		return fmt.Errorf("note the requests of %d tombstones: %w", len(l.ids), err)
+	if _, err := s.db.Exec(ctx, sqlNoteLateRequest, l.keys, l.areStale, l.types, l.channels, l.recipients, l.hashes, l.erasureKeys); err != nil {
+		return fmt.Errorf("note the requests of %d tombstones: %w", len(l.keys), err)
 	}
 	return nil
 }

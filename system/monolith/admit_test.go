@@ -3,10 +3,13 @@ package monolith
 import (
 	"context"
 	"testing"
+	"time"
+	"uuid"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/smtp"
+	"mailproof/system/delivery"
 	"mailproof/system/send"
 	"mailproof/system/sending/dlq"
 )
@@ -21,7 +24,7 @@ func (s *shop) patienceRunsOut(dedupeKey string) {
 func (s *shop) awaitRefusal(dedupeKey string) {
 	s.t.Helper()
 	s.eventually(dedupeKey+" is refused", func() bool {
-		return one[bool](s, `SELECT unrenderable_since IS NOT NULL FROM notifications WHERE dedupe_key = $1`, dedupeKey)
+		return one[bool](s, `SELECT unrenderable_since IS NOT NULL OR status = 'DEAD' FROM notifications WHERE dedupe_key = $1`, dedupeKey)
 	})
 }
 
@@ -44,34 +47,36 @@ func TestAdmissionAppliesTheLimitOfAttempts(t *testing.T) {
 
 func TestAdmissionRefusesWhatAPOSTWould(t *testing.T) {
 	t.Parallel()
-	s := startSending(t)
+	s := startShop(t, map[string]string{"TEMPLATES": resetTemplate(t), "RETRY_DELAYS": "1h"})
 	for key, c := range map[string]struct {
 		spoil  func(*send.Email)
 		reason string
 	}{
-		"address":  {func(e *send.Email) { e.To = "ann" }, "to: "},
-		"reply":    {func(e *send.Email) { e.ReplyTo = "nobody" }, "reply_to"},
+		"address":  {func(e *send.Email) { e.To = "ann@-example.test" }, "to: "},
+		"reply":    {func(e *send.Email) { e.ReplyTo = "no@body@" }, "reply_to"},
 		"ticket":   {func(e *send.Email) { e.Template = "ticket-confirmed" }, "is for bookings"},
 		"template": {func(e *send.Email) { e.Template = "rest" }, `no template "rest"`},
 		"missing":  {func(e *send.Email) { e.Data = nil }, "code"},
 		"unknown":  {func(e *send.Email) { e.Data = map[string]int{"code": 1, "coed": 2} }, "coed"},
 	} {
-		e := reset(key)
-		c.spoil(&e)
-		s.send(e)
-		s.patienceRunsOut("request:" + key)
-		require.Contains(t, s.awaitAlerts("mail-dead", "request:"+key, 1), c.reason)
+		for _, e := range []send.Email{reset(key), reminder(key+"-later", time.Hour)} {
+			c.spoil(&e)
+			s.send(e)
+			s.patienceRunsOut("request:" + e.Key)
+			require.Contains(t, s.awaitAlerts("mail-dead", "request:"+e.Key, 1), c.reason)
 
-		s.replay("request:" + key)
-		s.patienceRunsOut("request:" + key)
-		require.Contains(t, s.awaitAlerts("mail-dead", "request:"+key, 2), c.reason)
+			s.replay("request:" + e.Key)
+			s.patienceRunsOut("request:" + e.Key)
+			require.Contains(t, s.awaitAlerts("mail-dead", "request:"+e.Key, 2), c.reason)
+		}
 	}
-	require.True(t, one[bool](s, `SELECT bool_and(status = 'DEAD' AND token = 0) FROM notifications`), "none was claimed")
+	require.True(t, one[bool](s, `SELECT bool_and(status = 'DEAD') FROM notifications`))
+	require.Empty(t, s.mail.Ledger())
 }
 
 func TestAdmissionLeavesARequestToAProcessWithItsTemplate(t *testing.T) {
 	t.Parallel()
-	without := startShop(t, nil)
+	without := startShop(t, map[string]string{"RETRY_DELAYS": "1h"})
 	without.send(reset("dies"))
 	without.patienceRunsOut("request:dies")
 	without.awaitState("request:dies", "DEAD")
@@ -80,6 +85,7 @@ func TestAdmissionLeavesARequestToAProcessWithItsTemplate(t *testing.T) {
 	without.awaitRefusal("request:waits")
 	without.exec(`UPDATE notifications SET unrenderable_since = now() + interval '1 hour' WHERE status = 'PENDING'`) // for a busy machine
 
+	without.stop()
 	with.run()
 	without.awaitState("request:waits", "SENT")
 	without.replay("request:dies")
@@ -106,27 +112,71 @@ func TestAdmissionChecksTheCopyOfARequestThatExpiredUnchecked(t *testing.T) {
 
 func TestAdmissionPassesARowThatRejectsEveryUpdate(t *testing.T) {
 	t.Parallel()
-	s := startSending(t)
+	s := startShop(t, map[string]string{"TEMPLATES": resetTemplate(t)})
 	s.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'damaged'; END $$`)
 	s.exec(`CREATE TRIGGER reject BEFORE UPDATE ON notifications FOR EACH ROW WHEN (NEW.dedupe_key = 'request:bad') EXECUTE FUNCTION reject()`)
-	s.send(reset("bad"), reset("good"))
-	s.awaitState("request:good", "SENT")
+	s.send(reminder("bad", time.Hour), reminder("good", time.Hour))
+	s.awaitAdmission("request:good")
 	s.exec(`DROP TRIGGER reject ON notifications`)
-	s.awaitState("request:bad", "SENT")
+	s.awaitAdmission("request:bad")
 }
 
-func TestRowThatNoProcessCanClaimRaisesAnAlert(t *testing.T) {
+func (s *shop) awaitAdmission(dedupeKey string) {
+	s.t.Helper()
+	s.eventually(dedupeKey+" is admitted", func() bool {
+		return one[bool](s, `SELECT attempt_limit > 0 FROM notifications WHERE dedupe_key = $1`, dedupeKey)
+	})
+}
+
+func TestADueEmailIsCheckedByItsFirstAttemptAlone(t *testing.T) {
+	t.Parallel()
+	s := startShop(t, map[string]string{"TEMPLATES": resetTemplate(t)})
+	s.send(reset("ann"))
+	s.awaitState("request:ann", "SENT")
+	require.Equal(t, 3, one[int](s, `SELECT version FROM notifications`), "stored, claimed and accepted")
+}
+
+// The process that has claimed the row dies before it has looked at it.
+func TestTheCheckOutlivesACrash(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, map[string]string{"TEMPLATES": resetTemplate(t)})
+	ticket := reset("bad")
+	ticket.Template = "ticket-confirmed"
+	s.send(ticket)
+	claims, err := s.claimEach(t.Context(), one[[]uuid.UUID](s, `SELECT array_agg(id) FROM notifications`))
+	require.NoError(t, err)
+	require.Len(t, claims, 1)
+	s.leasesRunOut()
+	s.run()
+	s.eventually("it is refused", func() bool {
+		return one[bool](s, `SELECT coalesce(last_error LIKE '%is for bookings%', false) FROM notifications`)
+	})
+	require.Empty(t, s.mail.Ledger())
+}
+
+func TestAdmissionLeavesARowThatWasReplacedSinceItsCheck(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, nil)
-	_, err := s.Place(t.Context(), "o1", details("ann"))
+	s.send(reminder("ann", time.Hour))
+	checked, err := s.emails.Unchecked(t.Context(), nil, 10)
 	require.NoError(t, err)
-	s.exec(`UPDATE notifications SET attempt_limit = 0`)
+	require.Len(t, checked, 1)
+	s.commit(s.replaceIn(s.begin(), reminder("ann", 2*time.Hour), send.Replaced))
+	admitted, err := s.emails.Admit(t.Context(), checked)
+	require.NoError(t, err)
+	require.Empty(t, admitted)
+	refused, err := s.emails.Refuse(t.Context(), []delivery.Unfit{{ID: checked[0].ID, Version: checked[0].Version}})
+	require.NoError(t, err)
+	require.Empty(t, refused)
+}
+
+func TestAProcessWithoutTemplatesSaysWhyARequestWaits(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, nil)
 	s.send(reset("admitted")) // by a process with templates, which is gone
-	s.exec(`UPDATE notifications SET attempt_limit = 5, created_at = now() - interval '1 hour', send_after = now() - interval '1 hour'
-		WHERE dedupe_key = 'request:admitted'`)
+	s.exec(`UPDATE notifications SET attempt_limit = 5, created_at = now() - interval '1 hour', send_after = now() - interval '1 hour'`)
 	s.run()
-	require.Contains(t, s.awaitAlerts("mail-dead", key("o1"), 1), "attempt limit of 0")
-	s.replay(key("o1"))
-	s.awaitEmail("o1", "sent")
 	s.awaitAlerts("lane-late", "transactional", 1)
+	s.awaitRefusal("request:admitted")
+	require.Contains(t, one[string](s, `SELECT last_error FROM notifications`), "reset")
 }

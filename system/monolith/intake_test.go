@@ -7,9 +7,13 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/send"
 )
 
 func attachment(size int) string {
@@ -96,4 +100,66 @@ func TestSendTokenReachesOnlyItsRequests(t *testing.T) {
 	require.Equal(t, "none", one[string](s, `SELECT cancellation_of('o1', 1, 'request:code:1')`))
 	require.Contains(t, s.log.String(), `"caller":"billing"`)
 	require.NotContains(t, s.log.String(), billing)
+}
+
+// An open transaction has requested some keys, and has cancelled others that are in flight. Many clients wait for each.
+func TestLockedKeysTakeNoPlaceFromOthers(t *testing.T) {
+	t.Parallel()
+	const locked = 12
+	s := startShop(t, map[string]string{"TEMPLATES": resetTemplate(t), "STATEMENT_TIMEOUT": "5m"})
+	tx := s.begin()
+	for i := range locked {
+		require.NoError(t, send.Request(t.Context(), tx, reset(fmt.Sprint("requested", i))))
+		_, err := tx.Exec(t.Context(), `INSERT INTO cancellation_holds VALUES ($1, '', 2147483647, false)`, fmt.Sprint("request:held", i))
+		require.NoError(t, err)
+	}
+	var waiting sync.WaitGroup
+	statuses := make(chan int, 2*locked)
+	for i := range locked {
+		body := fmt.Sprintf(`{"key":"requested%d","to":"requested%[1]d@example.test","template":"reset","data":{"code":"42"}}`, i)
+		for path, body := range map[string]string{"/notifications": body, fmt.Sprintf("/notifications/held%d/cancel", i): ""} {
+			waiting.Go(func() { statuses <- s.postUntilServed(path, body) })
+		}
+	}
+	for i := range 20 {
+		body := fmt.Sprintf(`{"key":"free%d","to":"a@example.test","template":"reset","data":{"code":"42"},"send_after":"2099-01-01T00:00:00Z"}`, i)
+		require.Equal(t, http.StatusCreated, s.postUntilServed("/notifications", body))
+		require.Less(t, s.postUntilServed(fmt.Sprintf("/notifications/free%d/cancel", i), ""), 300)
+	}
+	require.Empty(t, statuses)
+	s.commit(tx)
+	waiting.Wait()
+	close(statuses)
+	for status := range statuses {
+		require.Contains(t, []int{http.StatusOK, http.StatusAccepted}, status)
+	}
+}
+
+// postUntilServed repeats a call as Retry-After asks, because a busy machine may keep a place for a second.
+func (s *shop) postUntilServed(path, body string) (status int) {
+	s.eventually(path+" is served", func() bool {
+		status, _ = s.call("POST", path, body)
+		return status != http.StatusServiceUnavailable
+	})
+	return status
+}
+
+func TestOverlappingPOSTsGetTheirOwnAnswers(t *testing.T) {
+	t.Parallel()
+	const clients = 40
+	s := startShop(t, map[string]string{"TEMPLATES": resetTemplate(t)})
+	s.request("taken", `,"locale":"en"`, http.StatusCreated)
+	s.exec(`ALTER TABLE notifications ADD CHECK (dedupe_key <> 'request:damaged')`)
+	want := map[string]int{"taken": http.StatusConflict, "damaged": http.StatusBadRequest}
+	for i := range clients {
+		want[fmt.Sprint("k", i)] = http.StatusCreated
+	}
+	var calls sync.WaitGroup
+	for key, status := range want {
+		calls.Go(func() {
+			body := fmt.Sprintf(`{"key":%q,"to":"%[1]s@example.test","template":"reset","data":{"code":"42"}}`, key)
+			assert.Equal(t, status, s.postUntilServed("/notifications", body), key)
+		})
+	}
+	calls.Wait()
 }

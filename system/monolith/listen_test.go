@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/platform/pgsession"
+	"mailproof/system/send"
 )
 
 func TestTheListenerLeavesAServerThatHasBecomeReadOnly(t *testing.T) {
@@ -16,10 +17,13 @@ func TestTheListenerLeavesAServerThatHasBecomeReadOnly(t *testing.T) {
 	conn, err := pgx.Connect(t.Context(), s.db)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, conn.Close(t.Context())) }()
-	require.NoError(t, s.awaitNotification(t.Context(), conn, time.Millisecond), "silence alone is no failure")
+	l := &listener{conn: conn, timeout: time.Minute}
+	_, err = l.rest(t.Context())
+	require.NoError(t, err, "silence alone is no failure")
 	_, err = conn.Exec(t.Context(), "SET default_transaction_read_only = on")
 	require.NoError(t, err)
-	require.ErrorIs(t, s.awaitNotification(t.Context(), conn, time.Millisecond), pgsession.ErrReadOnly)
+	_, err = l.rest(t.Context())
+	require.ErrorIs(t, err, pgsession.ErrReadOnly)
 }
 
 func TestAPollFindsTheEmailOfALongTransaction(t *testing.T) {
@@ -30,4 +34,57 @@ func TestAPollFindsTheEmailOfALongTransaction(t *testing.T) {
 	s.exec(`ALTER TABLE notifications ALTER created_at SET DEFAULT now() - interval '1 hour'`)
 	s.order("o2", "ben")
 	s.awaitEmail("o2", "sent")
+}
+
+// awaitRest returns when commits notify.
+func (s *shop) awaitRest() {
+	s.t.Helper()
+	s.eventually("a listener has the lock", func() bool {
+		return one[bool](s, `SELECT count(*) = 1 FROM pg_locks l JOIN pg_database d ON d.oid = l.database
+			WHERE d.datname = current_database() AND l.locktype = 'advisory' AND l.classid = 2002873189 AND l.mode = 'ExclusiveLock'`)
+	})
+}
+
+func TestACommitNotifiesOnlyWhileAListenerRests(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, nil)
+	notifications := s.listening()
+	s.send(reset("ann"))
+	require.Zero(t, notifications())
+
+	resting := &listener{conn: s.begin().Conn(), timeout: time.Minute}
+	_, err := resting.takeLock(t.Context())
+	require.NoError(t, err)
+	s.send(reset("bob"), reset("cat"))
+	require.Equal(t, 1, notifications())
+	s.send(reminder("dan", time.Hour))
+	require.Zero(t, notifications(), "a reminder needs no wake-up")
+
+	peer := &listener{conn: s.begin().Conn(), timeout: time.Minute}
+	commitsNotify, err := peer.takeLock(t.Context())
+	require.NoError(t, err)
+	require.True(t, commitsNotify)
+	require.False(t, peer.hasLock)
+}
+
+// The first transaction has decided not to notify, and is not committed. The second is rolled back.
+func TestACommitThatDoesNotNotifyIsFound(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, map[string]string{"TEMPLATES": resetTemplate(t), "POLL": "1h"})
+	var open []pgx.Tx
+	for _, key := range []string{"silent", "undone"} {
+		tx := s.begin()
+		require.NoError(t, send.Request(t.Context(), tx, reset(key)))
+		_, err := tx.Exec(t.Context(), `SET CONSTRAINTS ALL IMMEDIATE`) // as the commit begins
+		require.NoError(t, err)
+		open = append(open, tx)
+	}
+	s.run().awaitListening()
+	s.sendAnother()
+	require.NoError(t, open[1].Rollback(t.Context()))
+	s.commit(open[0])
+	s.awaitState("request:silent", "SENT")
+
+	s.awaitRest()
+	s.sendAnother()
 }

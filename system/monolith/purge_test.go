@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
@@ -68,7 +67,7 @@ func TestPurgeTakesOnlyWhatIsDecidedAndDue(t *testing.T) {
 	for i, key := range []string{"earlier", "due", "young", "open", "replayed", "twice"} {
 		ok(s.emails.Request(ctx, contract.Request{
 			Key: key, To: "a@example.test", Template: "reset", Data: `{"code":"secret"}`, Attachments: []contract.Attachment{{Filename: "secret", Content: []byte("x")}},
-		}, time.Now(), key == "twice"))
+		}, key == "twice"))
 		if i < 4 {
 			require.NoError(t, parked.Park(ctx, s.pool, parked.Event{Topic: key, Body: []byte("secret"), Reason: "secret"}))
 			ok(s.emails.RaiseIncident(ctx, string(alerts.EventParked), key+"/0/0", parked.Digest([]byte("secret")), "secret"))

@@ -22,6 +22,7 @@ import (
 	"mailproof/system/delivery/retention"
 	"mailproof/system/send"
 	"mailproof/system/sending/dlq"
+	"mailproof/system/testkit/roundtrips"
 )
 
 // reset is the email that [shop.request] asks for.
@@ -212,6 +213,10 @@ func TestSendErrorsLeaveTheTransactionUsable(t *testing.T) {
 		"no key":              func(e *send.Email) { e.Key = "" },
 		"no recipient":        func(e *send.Email) { e.To = "" },
 		"not UTF-8":           func(e *send.Email) { e.To = "a\xff@example.test" },
+		"data not UTF-8":      func(e *send.Email) { e.Data = map[string]string{"code": "Jos\xe9"} },
+		"no address":          func(e *send.Email) { e.To = "ann" },
+		"a name as address":   func(e *send.Email) { e.To = "Ann <ann@example.test>" },
+		"no reply address":    func(e *send.Email) { e.ReplyTo = "nobody" },
 		"no template":         func(e *send.Email) { e.Template = "" },
 		"a list as data":      func(e *send.Email) { e.Data = []int{1} },
 		"no JSON":             func(e *send.Email) { e.Data = func() {} },
@@ -372,7 +377,7 @@ func TestSendFromALongTransactionIsNotMissed(t *testing.T) {
 	require.Zero(t, s.copiesOfRequest("brief"))
 }
 
-// The locked rows are more than a batch of the admission, and than a window of the workers.
+// The locked rows are more than a window of the workers.
 func TestSendOpenCancellationsStopNobody(t *testing.T) {
 	t.Parallel()
 	const locked = 500
@@ -422,8 +427,12 @@ func TestSendRefusesADatabaseWithoutMonolithd(t *testing.T) {
 	defer pool.Close()
 	require.NoError(t, deliverytables.Up(t.Context(), pool))
 	earlier := newShop(t, nil)
-	earlier.exec(`DROP INDEX notifications_unchecked`)
-	for url, advice := range map[string]string{servers.EmptyDatabase(t): "MONOLITHD_DATABASE_URL", ofNotifyd: "MONOLITHD_DATABASE_URL", earlier.db: "upgrade"} {
+	earlier.exec(`DROP FUNCTION request_prepared`)
+	failed := newShop(t, nil)
+	failed.exec(`DROP TABLE email_reservations`)
+	for url, advice := range map[string]string{
+		servers.EmptyDatabase(t): "MONOLITHD_DATABASE_URL", ofNotifyd: "MONOLITHD_DATABASE_URL", earlier.db: "upgrade", failed.db: "has not finished",
+	} {
 		tx := begin(t, url, pgx.ReadCommitted)
 		err := send.Request(t.Context(), tx, reset("ann"))
 		require.ErrorIs(t, err, send.ErrNoMonolithd)
@@ -438,20 +447,16 @@ func TestSendRefusesADatabaseWithoutMonolithd(t *testing.T) {
 func TestSendWithAnotherRoleAndSearchPath(t *testing.T) {
 	t.Parallel()
 	s := startSending(t)
-	role := "refunds_" + strings.ReplaceAll(uuid.New().String(), "-", "")
-	page, err := os.ReadFile("../../docs/system/send-from-go.md")
-	require.NoError(t, err)
-	_, grants, _ := strings.Cut(string(page), "```sql\n")
-	grants, _, _ = strings.Cut(grants, "```")
-	s.exec(`CREATE SCHEMA own; CREATE TABLE own.notifications (); CREATE ROLE ` + role + `;` + strings.ReplaceAll(grants, "my_service", role))
-	s.exec(`GRANT ` + role + ` TO CURRENT_USER`)
+	s.exec(`CREATE SCHEMA own; CREATE TABLE own.notifications ()`)
+	role := s.newRole()
+	s.grantAsTheManual(role)
 	s.send(reset("sent"), reset("unknown"))
 	s.awaitState("request:sent", "SENT")
 	s.awaitState("request:unknown", "SENT")
 	s.exec(`UPDATE notifications SET status = 'UNKNOWN', sent_at = NULL WHERE dedupe_key = 'request:unknown'`)
 
 	tx := s.begin()
-	_, err = tx.Exec(t.Context(), `SET search_path = own; SET ROLE `+role)
+	_, err := tx.Exec(t.Context(), `SET search_path = own; SET ROLE `+role)
 	require.NoError(t, err)
 	file := reset("file")
 	file.Attachments = []send.Attachment{{Filename: "a.pdf", Content: []byte("%PDF-")}}
@@ -462,6 +467,11 @@ func TestSendWithAnotherRoleAndSearchPath(t *testing.T) {
 	s.cancelIn(tx, "stopped", send.Cancelled)
 	s.cancelIn(tx, "sent", send.TooLate)
 	s.cancelIn(tx, "unknown", send.Undecided)
+	s.replaceIn(tx, reminder("moved", time.Hour), send.Requested)
+	_, err = send.CancelReference(t.Context(), tx, "order-1")
+	require.NoError(t, err)
+	_, err = send.Status(t.Context(), tx, "moved")
+	require.NoError(t, err)
 	var path string
 	require.NoError(t, tx.QueryRow(t.Context(), `SHOW search_path`).Scan(&path))
 	require.Equal(t, "own", path)
@@ -486,4 +496,101 @@ func TestSendWithoutPreparedStatements(t *testing.T) {
 		s.awaitState("request:"+mode, "SENT")
 	}
 	require.Equal(t, 4, one[int](s, `SELECT count(*) FROM notification_attachments WHERE content = $1`, []byte("%PDF-\x00\xff")))
+}
+
+func TestSendRequestsAllOrNone(t *testing.T) {
+	t.Parallel()
+	s := startSending(t)
+	s.send(reset("ann"))
+	other, malformed, file := reset("ann"), reset("dan"), reset("eve")
+	other.Urgent = true
+	malformed.To = "dan"
+	file.Attachments = []send.Attachment{{Filename: "a.pdf", Content: []byte("a")}, {Filename: "b.pdf", Content: []byte("b")}}
+	tx := s.begin()
+	require.ErrorIs(t, send.RequestEach(t.Context(), tx, []send.Email{reset("bob"), other}), send.ErrConflict)
+	require.ErrorIs(t, send.RequestEach(t.Context(), tx, []send.Email{reset("bob"), malformed}), send.ErrInvalid)
+	require.ErrorIs(t, send.RequestEach(t.Context(), tx, []send.Email{reset("bob"), reset("bob")}), send.ErrInvalid)
+	require.NoError(t, send.RequestEach(t.Context(), tx, nil))
+	require.NoError(t, send.RequestEach(t.Context(), tx, []send.Email{reset("cat"), reset("ann"), file}))
+	s.commit(tx)
+	s.awaitState("request:cat", "SENT")
+	s.awaitState("request:eve", "SENT")
+	require.Equal(t, "ann cat eve", one[string](s, `SELECT string_agg(substr(dedupe_key, 9), ' ' ORDER BY dedupe_key) FROM notification_requests`))
+	require.Equal(t, "a.pdf a b.pdf b", one[string](s, `SELECT string_agg(filename || ' ' || convert_from(content, 'UTF8'), ' ' ORDER BY position) FROM notification_attachments`))
+}
+
+func TestSendStatusIsThatOfGET(t *testing.T) {
+	t.Parallel()
+	s := startSending(t)
+	e := reset("ann")
+	e.Reference = "order-1"
+	s.send(e)
+	s.awaitState("request:ann", "SENT")
+	tx := s.begin()
+	state, err := send.Status(t.Context(), tx, "ann")
+	require.NoError(t, err)
+	_, got := s.call("GET", "/notifications/ann", "")
+	require.Equal(t, []any{"SENT", "order-1", "transactional", 1}, []any{state.Status, state.Reference, state.Lane, state.Attempts})
+	require.Equal(t, got["sent_at"], state.SentAt.Format(time.RFC3339Nano))
+	require.Equal(t, got, one[map[string]any](s, `SELECT email_status('ann')`))
+	_, err = send.Status(t.Context(), tx, "nobody")
+	require.ErrorIs(t, err, send.ErrNotFound)
+}
+
+// The table is tiny when its plans are made, and each call reads or fails.
+func TestSendCostsTheSameThroughoutATransaction(t *testing.T) {
+	t.Parallel()
+	const calls = 400
+	s := newShop(t, nil)
+	s.send(reset("first"))
+	s.exec(`VACUUM ANALYZE`)
+	tx := s.begin()
+	usage := func() (rows, locks, kilobytes int) {
+		require.NoError(t, tx.QueryRow(t.Context(), `SELECT
+			(SELECT sum(pg_stat_get_xact_tuples_returned(oid)) FROM pg_class WHERE relname ~ '^(notification|cancel)'),
+			(SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()),
+			(SELECT sum(total_bytes) / 1024 FROM pg_backend_memory_contexts)::integer`).Scan(&rows, &locks, &kilobytes))
+		return rows, locks, kilobytes
+	}
+	work := func(from, to int) {
+		for i := from; i < to; i++ {
+			e := reset(fmt.Sprint("k", i))
+			e.Reference = e.Key
+			require.NoError(t, send.Request(t.Context(), tx, e))
+			require.NoError(t, send.Request(t.Context(), tx, reset("first")))
+			e.Urgent = true
+			require.ErrorIs(t, send.Request(t.Context(), tx, e), send.ErrConflict)
+			s.replaceIn(tx, e, send.Replaced)
+			_, err := send.Status(t.Context(), tx, e.Key)
+			require.NoError(t, err)
+			_, err = send.CancelReference(t.Context(), tx, e.Reference)
+			require.NoError(t, err)
+			s.cancelIn(tx, e.Key, send.Cancelled)
+		}
+	}
+	work(0, 10)
+	rowsBefore, locksBefore, kilobytesBefore := usage()
+	work(10, 10+calls)
+	rows, locks, kilobytes := usage()
+	require.Less(t, rows-rowsBefore, 100*calls)
+	require.Less(t, locks-locksBefore, 5)
+	require.Less(t, kilobytes-kilobytesBefore, 2*calls)
+}
+
+func TestSendTakesOneRoundTrip(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, nil)
+	pool, trips := roundtrips.Pool(t, s.db)
+	tx, err := pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
+	var before int
+	for _, key := range []string{"prepares", "counts"} {
+		before = trips.Count()
+		e := reset(key)
+		e.Attachments = []send.Attachment{{Filename: "a.pdf", Content: []byte("a")}}
+		require.NoError(t, send.Request(t.Context(), tx, e))
+		s.cancelIn(tx, key, send.Cancelled)
+	}
+	require.Equal(t, 2, trips.Count()-before)
 }

@@ -18,7 +18,6 @@ import (
 	"mailproof/system/delivery/parked"
 	"mailproof/system/intake/bridge"
 	"mailproof/system/intake/request"
-	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/platform/kafka"
 )
@@ -32,7 +31,7 @@ type invoices struct {
 func newInvoices(t *testing.T) invoices {
 	s := newOperated(t)
 	s.requests = request.New(request.Config{
-		Store: s.store, Holds: s.pool, Reports: resendhook.Reports{DB: s.pool}, Metrics: s.metrics, Log: s.log, Timeout: time.Minute,
+		Store: s.store, Pool: s.pool, Metrics: s.metrics, Log: s.log, Timeout: time.Minute,
 	})
 	return invoices{s, t}
 }
@@ -46,7 +45,7 @@ func (s invoices) exec(sql string) {
 func (s invoices) ask(key string, generation int, expired bool) delivery.Row {
 	s.t.Helper()
 	r := contract.Request{Key: key, To: "a@example.test", Template: "invoice", BookingID: "b1", Generation: generation}
-	got, err := s.store.Request(s.t.Context(), r, time.Now().Add(-time.Minute), expired)
+	got, err := s.store.Request(s.t.Context(), r, expired)
 	require.NoError(s.t, err)
 	return got.Row
 }

@@ -9,7 +9,6 @@ import (
 	"mailproof/system/intake/request"
 	"mailproof/system/mail"
 	"mailproof/system/notify/lanes"
-	"mailproof/system/outcome/resendhook"
 	"mailproof/system/sending/worker"
 )
 
@@ -74,7 +73,6 @@ func (s *service) configureRequests() request.Config {
 
 func newRequests(cfg request.Config, pool *pgxpool.Pool, store *delivery.Store) *request.Service {
 	cfg.Store = store
-	cfg.Reports = resendhook.Reports{DB: pool}
-	cfg.Holds = pool
+	cfg.Pool = pool
 	return request.New(cfg)
 }

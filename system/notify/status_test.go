@@ -119,7 +119,7 @@ func TestStateOfAHeldReminderHasItsOwnTimeAndTheHold(t *testing.T) {
 	t.Parallel()
 	s := newInvoices(t)
 	url, at := s.serve()+"k", time.Now().Add(time.Hour).UTC().Truncate(time.Second)
-	_, err := s.store.Request(t.Context(), contract.Request{Key: "k", To: "a@example.test", Template: "invoice", BookingID: "b1", SendAfter: &at}, time.Now(), false)
+	_, err := s.store.Request(t.Context(), contract.Request{Key: "k", To: "a@example.test", Template: "invoice", BookingID: "b1", SendAfter: &at}, false)
 	require.NoError(t, err)
 	s.parkCancellation("b1")
 	state := s.state(url)

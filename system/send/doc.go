@@ -1,5 +1,5 @@
-// Package send requests and cancels an email inside your own transaction on monolithd's database.
-// It needs no settings. The manual is docs/system/send-from-go.md.
+// Package send requests, replaces and cancels emails inside your own transaction on monolithd's database. It calls
+// monolithd's SQL functions, and needs no settings. The manual is docs/system/send-from-go.md.
 //
 //	err := send.Request(ctx, tx, send.Email{Key: "refund-" + id, To: to, Template: "refund", Data: data})
 //
@@ -7,11 +7,11 @@
 //
 //   - A call takes effect if and only if the transaction commits. The commit wakes monolithd.
 //   - A key names one email for ever. POST /notifications has the same keys.
-//   - Each call runs in a savepoint. After an error it has changed nothing, and the transaction can go on, unless the
-//     connection is lost or the context has ended.
+//   - Each call is one round trip in a savepoint. After an error it has changed nothing, and the transaction can go on,
+//     unless the connection is lost or the context has ended.
 //   - The answer to a cancellation is true once the transaction has committed.
 //
-// This package has no templates, so it writes an unchecked row. monolithd checks that row as it checks a POST, and makes
+// This package has no templates. monolithd checks each email as it checks a POST, before the first attempt, and makes
 // it DEAD, with an alert, if it would refuse it.
 //
 // An error of Postgres, such as a serialization failure or a missing right, wraps its *pgconn.PgError.

@@ -124,7 +124,7 @@ func (s store) CancelEach(ctx context.Context, all []delivery.CancelRequest) ([]
 	})
 }
 
-func (s store) RequestEach(ctx context.Context, all []delivery.NewRequest, _ time.Time) ([]delivery.RequestResult, error) {
+func (s store) RequestEach(ctx context.Context, all []delivery.NewRequest) ([]delivery.RequestResult, error) {
 	return each(ctx, s, "store requests", all, func(n delivery.NewRequest) delivery.RequestResult {
 		r := s.w.record(n.Request.Key, reminder)
 		isNew := s.w.insert(r, n.Request.To)
@@ -162,7 +162,7 @@ func (r requests) ApplyEach(ctx context.Context, events []contract.RequestEvent,
 		batch[i] = request.Event{Request: e.Notification, Cancel: e.EventType == contract.NotificationCancelled}
 	}
 	in := request.Intake{Store: store(r), Wake: func(contract.MailType) {}, Alerts: r, Metrics: count, Log: quiet, Timeout: statementTimeout}
-	_, err := in.Apply(ctx, batch, time.Now())
+	_, err := in.Apply(ctx, batch)
 	return make([]error, len(events)), err
 }
 

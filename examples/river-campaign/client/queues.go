@@ -43,12 +43,7 @@ func requestEmails(ctx context.Context, tx pgx.Tx, emails []receipt.Email) error
 	if len(all) == 1 {
 		return send.Request(ctx, tx, all[0])
 	}
-	for _, email := range all {
-		if err := send.Request(ctx, tx, email); err != nil {
-			return err
-		}
-	}
-	return nil
+	return send.RequestEach(ctx, tx, all)
 }
 
 func cancelEmail(ctx context.Context, tx pgx.Tx, emails []receipt.Email) error {

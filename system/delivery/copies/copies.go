@@ -16,18 +16,8 @@ import (
 
 // DespiteBounce returns an SQL condition on the row of notifications with this alias: a copy has bounced,
 // and another one was delivered and has not.
-//
-// A bounce overrules the delivery with the same id. If either has no id, it does so once as many copies have
-// bounced as can exist, which is the row's unsettled. An earlier release stores no bounced copy, so its bounces count.
 func DespiteBounce(row string) string {
-	return `coalesce((
-  SELECT true FROM provider_deliveries d, unnest(d.provider_ids) AS delivered(id),
-    (SELECT array_agg(c.provider_id) AS ids FROM bounced_copies c WHERE c.notification_id = ` + row + `.id) AS bounced
-  WHERE d.notification_id = ` + row + `.id AND CASE
-    WHEN bounced.ids IS NULL OR delivered.id = ANY(array_remove(bounced.ids, '')) THEN false
-    WHEN delivered.id = '' OR '' = ANY(bounced.ids) THEN cardinality(bounced.ids) < ` + row + `.unsettled
-    ELSE true END
-  LIMIT 1), false)`
+	return `delivered_despite_bounce(` + row + `.id, ` + row + `.unsettled)`
 }
 
 const (

@@ -35,7 +35,7 @@ const (
 // BatchStore is what the intake needs of [delivery.Store].
 type BatchStore interface {
 	RequestedEach(ctx context.Context, keys []string) (map[string]delivery.Requested, error)
-	RequestEach(ctx context.Context, all []delivery.NewRequest, now time.Time) ([]delivery.RequestResult, error)
+	RequestEach(ctx context.Context, all []delivery.NewRequest) ([]delivery.RequestResult, error)
 	CancelRequestedEach(ctx context.Context, keys []string) ([]delivery.Requested, error)
 }
 
@@ -65,6 +65,8 @@ type Event struct {
 	Scheduled bool
 	// OccurredAt is [delivery.NewRow.OccurredAt].
 	OccurredAt time.Time
+	// WantsState is [delivery.NewRequest.WantsState].
+	WantsState bool
 	// Unfit is why the request could not be sent. That refuses only a new key: the caller of a known one must
 	// learn what became of it, also if its template was removed since.
 	Unfit error
@@ -84,7 +86,7 @@ type entry struct {
 }
 
 // Apply returns a result for each event. After an error, any of them may be stored; the batch may be repeated.
-func (in Intake) Apply(ctx context.Context, events []Event, now time.Time) ([]Result, error) {
+func (in Intake) Apply(ctx context.Context, events []Event) ([]Result, error) {
 	batch := make([]*entry, len(events))
 	for i, e := range events {
 		batch[i] = &entry{Event: e}
@@ -94,7 +96,7 @@ func (in Intake) Apply(ctx context.Context, events []Event, now time.Time) ([]Re
 		return nil, err
 	}
 	// Report also after an error, because the next attempt takes the stored requests for repeats.
-	err = in.store(ctx, admitted, now)
+	err = in.store(ctx, admitted)
 	if err := errors.Join(err, in.report(ctx, batch)); err != nil {
 		return nil, err
 	}
@@ -144,7 +146,7 @@ func (in Intake) admit(ctx context.Context, batch []*entry) (admitted []*entry, 
 	return admitted, nil
 }
 
-func (in Intake) store(ctx context.Context, batch []*entry, now time.Time) error {
+func (in Intake) store(ctx context.Context, batch []*entry) error {
 	plan, err := planRounds(batch)
 	if err != nil {
 		return err
@@ -161,7 +163,7 @@ func (in Intake) store(ctx context.Context, batch []*entry, now time.Time) error
 		if err := in.storeCancellations(ctx, cancellations); err != nil {
 			return err
 		}
-		if err := in.storeRequests(ctx, requests, now); err != nil {
+		if err := in.storeRequests(ctx, requests); err != nil {
 			return err
 		}
 	}
@@ -187,7 +189,7 @@ func planRounds(batch []*entry) (keybatch.Plan, error) {
 		if e.Cancel || eventsOfKey[e.Request.Key] == 1 { // a digest reads all attachments
 			continue
 		}
-		digest, err := e.Request.Digest()
+		digest, _, err := e.Request.Stored()
 		if err != nil {
 			return keybatch.Plan{}, fmt.Errorf("request %s: %w", e.Request.Key, err)
 		}
@@ -196,17 +198,17 @@ func planRounds(batch []*entry) (keybatch.Plan, error) {
 	return keybatch.Of(identities, func(id identity) []string { return []string{id.key} }), nil
 }
 
-func (in Intake) storeRequests(ctx context.Context, entries []*entry, now time.Time) error {
+func (in Intake) storeRequests(ctx context.Context, entries []*entry) error {
 	if len(entries) == 0 {
 		return nil
 	}
 	requests := make([]delivery.NewRequest, len(entries))
 	for i, e := range entries {
-		requests[i] = delivery.NewRequest{Request: e.Request, Expired: e.Late, Scheduled: e.Scheduled, OccurredAt: e.OccurredAt}
+		requests[i] = delivery.NewRequest{Request: e.Request, Expired: e.Late, Scheduled: e.Scheduled, OccurredAt: e.OccurredAt, WantsState: e.WantsState}
 	}
 	ctx, cancel := context.WithTimeout(ctx, in.Timeout)
 	defer cancel()
-	results, err := in.Store.RequestEach(ctx, requests, now)
+	results, err := in.Store.RequestEach(ctx, requests)
 	for i, result := range results {
 		e := entries[i]
 		if result.Conflict {
@@ -220,9 +222,10 @@ func (in Intake) storeRequests(ctx context.Context, entries []*entry, now time.T
 		if result.State.New {
 			e.Outcome = outcomeAccepted
 		}
-		isDue := e.Request.SendAfter == nil || !e.Request.SendAfter.After(now)
-		if isDue && e.State.Row.Status == delivery.Pending {
-			in.Wake(e.State.Row.Type)
+		row := e.State.Row
+		wasDue := row.SendAfter == nil || !row.SendAfter.After(row.CreatedAt)
+		if wasDue && row.Status == delivery.Pending {
+			in.Wake(row.Type)
 		}
 	}
 	return err

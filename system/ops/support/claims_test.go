@@ -3,7 +3,6 @@ package support
 import (
 	"fmt"
 	"testing"
-	"time"
 	"uuid"
 
 	"github.com/stretchr/testify/require"
@@ -59,7 +58,7 @@ func TestSearchFindsAMessageWhoseCancellationCameFirst(t *testing.T) {
 	} {
 		_, err = s.store.CancelRequested(ctx, r.Key)
 		require.NoError(t, err)
-		_, err = s.store.Request(ctx, r, time.Now(), false)
+		_, err = s.store.Request(ctx, r, false)
 		require.NoError(t, err)
 		require.Equal(t, []string{"request:" + r.Key}, s.search(r.To).keys())
 	}

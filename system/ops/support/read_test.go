@@ -154,7 +154,7 @@ func TestSearchExplainsAMissingMessage(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, "unsubscribed.*spring.*gets no marketing", s.search("Anna@example.test").text())
 
-	_, err = s.store.Request(ctx, contract.Request{Key: "old", To: "bob@example.test", Template: "invoice"}, time.Now().Add(-time.Hour), false)
+	_, err = s.store.Request(ctx, contract.Request{Key: "old", To: "bob@example.test", Template: "invoice"}, false)
 	require.NoError(t, err)
 	s.attempt("request:old", delivery.Sent, "")
 	s.exec(`DELETE FROM notifications WHERE status = 'SENT'`)

@@ -222,8 +222,20 @@ func serveIn(places chan struct{}, w http.ResponseWriter, r *http.Request, h htt
 	defer func() { <-places }()
 	connOf(r).works()
 	defer connOf(r).waits()
-	h.ServeHTTP(w, r)
+	h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), placesKey{}, places)))
 	return true
+}
+
+type placesKey struct{}
+
+// Aside leaves the place of a request's handler to another one during wait, which must need no database connection of
+// its own. With a context that is no request's, it only calls wait.
+func Aside(ctx context.Context, wait func()) {
+	if places, ok := ctx.Value(placesKey{}).(chan struct{}); ok {
+		<-places
+		defer func() { places <- struct{}{} }()
+	}
+	wait()
 }
 
 type failing struct{ error }

@@ -23,7 +23,9 @@ func TestUrgentLanesGoFirstAtTheBudget(t *testing.T) {
 func TestARequestIsNotRenderedWithoutItsAttachments(t *testing.T) {
 	t.Parallel()
 	r := contract.Request{Key: "i", Template: "invoice", Locale: "de", Data: `{"total":19.90}`, Attachments: []contract.Attachment{{Filename: "a.pdf"}}}
-	payload, err := json.Marshal(r.Payload())
+	_, stored, err := r.Stored()
+	require.NoError(t, err)
+	payload, err := json.Marshal(stored)
 	require.NoError(t, err)
 	row := delivery.Row{DedupeKey: contract.RequestKey(r.Key), Type: r.Type(), Payload: payload}
 	_, err = renderingOf(row)
