@@ -62,3 +62,11 @@ func TestEachPanelAboveThoseOfThePipelineHasASeries(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmailKeepsItsLaneInTheMetrics(t *testing.T) {
+	t.Parallel()
+	s := startSending(t)
+	s.send(reset("ann"))
+	s.awaitMetrics(`notifyd_sends_total{lane="transactional",outcome="accepted"} 1`, `notifyd_mail_seconds_count{lane="transactional"} 1`,
+		`notifyd_claim_seconds_count{lane="transactional"} 1`, `notifyd_sends_total{lane="ticket",outcome="accepted"} 0`)
+}

@@ -52,7 +52,7 @@ func schemaOf(ctx context.Context, tx pgx.Tx) (string, error) {
 	hasRival := len(all) > 1 && all[1].HasStarted
 	switch {
 	case !found.HasStarted:
-		return "", fmt.Errorf("%w: monolithd has not finished those in schema %s; start it, and see its log", ErrNoMonolithd, found.QuotedName)
+		return "", fmt.Errorf("%w: a start has not finished those in schema %s; run \"monolithd migrate\", which names the remedy", ErrNoMonolithd, found.QuotedName)
 	case hasRival && !found.IsOnPath:
 		return "", fmt.Errorf("%w: schemas %s and %s both have them; put one on the search_path", ErrNoMonolithd, found.QuotedName, all[1].QuotedName)
 	case !found.IsMigrated:

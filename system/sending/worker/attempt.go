@@ -34,7 +34,7 @@ func (w *Worker) attempt(ctx context.Context, c *claimed, assignment scheduler.A
 	row := c.row
 	res, err := w.runAssignment(ctx, c, assignment)
 	if errors.Is(err, delivery.ErrNotHeld) {
-		w.cfg.Metrics.RefusedSettle(w.lane)
+		w.cfg.Metrics.RefusedSettle(c.row.Type.Lane())
 		w.cfg.Log.Warn("claim lost before sending, reading the row again", attrsOf(row)...)
 		w.offer(ctx, c.job)
 		return true, nil
@@ -46,7 +46,7 @@ func (w *Worker) attempt(ctx context.Context, c *claimed, assignment scheduler.A
 	ctx, cancel := outlive(ctx)
 	defer cancel()
 	if res.outcome == postponed {
-		w.cfg.Metrics.Postponed(w.lane)
+		w.cfg.Metrics.Postponed(c.row.Type.Lane())
 	}
 	if res.err != nil && w.cfg.StoreLate && len(row.Rendered) == 0 && c.bytes != nil {
 		_, _ = w.store(ctx, row, c.bytes) // if this fails, the next attempt renders the email again
@@ -59,7 +59,7 @@ func (w *Worker) attempt(ctx context.Context, c *claimed, assignment scheduler.A
 	if err != nil {
 		return false, err
 	}
-	w.measure(out, c.held.since)
+	w.measure(c.row.Type.Lane(), out, c.held.since)
 	attrs := attrsOf(row, logging.ProviderID, res.providerID, "outcome", res.outcome, "state", string(out.Row.Status))
 	if out.Row.Provider != "" {
 		attrs = append(attrs, "provider", out.Row.Provider)
@@ -68,7 +68,7 @@ func (w *Worker) attempt(ctx context.Context, c *claimed, assignment scheduler.A
 		attrs = append(attrs, "backup_reason", string(assignment.Detour))
 	}
 	if !out.Applied {
-		w.cfg.Metrics.RefusedSettle(w.lane)
+		w.cfg.Metrics.RefusedSettle(c.row.Type.Lane())
 		w.cfg.Log.Warn("claim lost while sending, reading the row again", append(attrs, "error", res.err)...)
 		w.offer(ctx, c.job)
 		return true, nil
@@ -111,7 +111,7 @@ func (w *Worker) runAssignment(ctx context.Context, c *claimed, assignment sched
 		return w.sendWithinLimits(ctx, c)
 	}
 	res := classify("", assignment.DialError)
-	w.cfg.Metrics.Send(w.lane, res.outcome, 0)
+	w.cfg.Metrics.Send(c.row.Type.Lane(), res.outcome, 0)
 	failpoint.At(fpAfterFailure)
 	w.reportReply(c, &res)
 	return res, nil
@@ -119,10 +119,10 @@ func (w *Worker) runAssignment(ctx context.Context, c *claimed, assignment sched
 
 // measure records how long the claim lasted and how old a sent email is. The age is
 // a difference of two times of the database's clock.
-func (w *Worker) measure(out delivery.Outcome, asked time.Time) {
-	w.cfg.Metrics.Held(w.lane, w.cfg.Now().Sub(asked).Seconds())
+func (w *Worker) measure(lane string, out delivery.Outcome, asked time.Time) {
+	w.cfg.Metrics.Held(lane, w.cfg.Now().Sub(asked).Seconds())
 	if out.Applied && out.Row.Status == delivery.Sent && out.Row.SentAt != nil {
-		w.cfg.Metrics.Sent(w.lane, ageAt(out.Row, *out.Row.SentAt).Seconds())
+		w.cfg.Metrics.Sent(lane, ageAt(out.Row, *out.Row.SentAt).Seconds())
 	}
 }
 
@@ -143,7 +143,7 @@ func (w *Worker) finish(ctx context.Context, c *claimed, out delivery.Outcome) e
 
 // send hands the email to a provider. An error means that no provider has the email: the claim was lost, or ctx ended.
 func (w *Worker) send(ctx context.Context, c *claimed) (result, error) {
-	defer w.cfg.Metrics.Begin(w.lane)()
+	defer w.cfg.Metrics.Begin(c.row.Type.Lane())()
 	if w.keyOver(c.row) {
 		// This attempt has sent nothing. Recording it as a permanent failure leaves the earlier attempts unresolved, so
 		// the row becomes UNKNOWN.
@@ -237,7 +237,7 @@ func (w *Worker) transmit(c *claimed, lease held) result {
 		res = afterLease(res)
 	}
 	res.took = w.cfg.Now().Sub(began)
-	w.cfg.Metrics.Send(w.lane, res.outcome, res.took.Seconds())
+	w.cfg.Metrics.Send(c.row.Type.Lane(), res.outcome, res.took.Seconds())
 	if err == nil {
 		failpoint.At(fpAfterSend)
 	} else {

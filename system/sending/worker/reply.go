@@ -57,7 +57,7 @@ func (w *Worker) replyForBudget(c *claimed, res result, record scheduler.Record)
 	if res.kind != throttle {
 		return budget.Reply{Kind: meanings[res.kind].budget}
 	}
-	w.cfg.Metrics.Throttled(w.lane)
+	w.cfg.Metrics.Throttled(c.row.Type.Lane())
 	f, _ := mail.FailureOf(res.err)
 	if f.Limit == mail.LimitConnections { // this throttle says nothing about the rate
 		c.provider.Account.budget.ConnectionRefused(true, res.refusal.Err)
