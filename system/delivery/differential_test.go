@@ -577,7 +577,7 @@ func cancelEvents() []diffEvent {
 			for i := range keys {
 				keys[i] = fmt.Sprintf("key-%d", i)
 			}
-			return s.rows(ctx, sqlCancelRequests, keys, diffLimit)
+			return s.rows(ctx, sqlCancelRequests, keys, nil, diffLimit)
 		}, model: rowmodel.Model.CancelRow},
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/contract/address"
@@ -33,6 +34,7 @@ type Prepared struct {
 }
 
 type preparedRequest struct {
+	ID          uuid.UUID              `json:"id"`
 	DedupeKey   string                 `json:"dedupe_key"`
 	Digest      string                 `json:"digest"`
 	Reference   string                 `json:"reference,omitempty"`
@@ -89,7 +91,7 @@ func (n NewRequest) prepare() (preparedRequest, error) {
 	}
 	recipient := address.Trim(r.To)
 	prepared := preparedRequest{
-		DedupeKey: contract.RequestKey(r.Key), Digest: `\x` + hex.EncodeToString(digest), Reference: r.Reference,
+		ID: uuid.NewV7(), DedupeKey: contract.RequestKey(r.Key), Digest: `\x` + hex.EncodeToString(digest), Reference: r.Reference,
 		BookingID: r.BookingID, Generation: r.Generation, Type: r.Type(), Channel: r.Type().Channel(),
 		Recipient: recipient, AddressHash: address.Hash(address.Canonical(recipient)), Payload: payload,
 		SendAfter: forPostgres(r.SendAfter), ExpiresAt: forPostgres(r.ExpiresAt), Stale: n.Expired, Scheduled: n.Scheduled,

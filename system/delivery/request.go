@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"uuid"
 
 	"github.com/jackc/pgx/v5"
 
@@ -22,7 +23,7 @@ SELECT r.request, r.outcome, CASE WHEN $4 THEN request_state(r.request) END AS s
 FROM store_requests($1, $2, $3) r, LATERAL (SELECT (r.made).*) n`
 
 	sqlCancelRequests = `-- cancel_requests
-SELECT ` + columns + ` FROM cancel_requests($1, $2) n`
+SELECT ` + columns + ` FROM cancel_requests($1, $2, $3) n`
 )
 
 // ErrOtherRequest is returned for a key that was used for another request.
@@ -156,7 +157,11 @@ func (s *Store) CancelRequestedEach(ctx context.Context, keys []string) ([]Reque
 }
 
 func (s *Store) cancelRequests(ctx context.Context, keys []string) ([]Requested, error) {
-	if _, err := s.db.Exec(ctx, s.statement(sqlCancelRequests), keys, s.cfg.MaxAttempts); err != nil {
+	tombstones := make([]uuid.UUID, len(keys))
+	for i := range tombstones {
+		tombstones[i] = uuid.NewV7()
+	}
+	if _, err := s.db.Exec(ctx, s.statement(sqlCancelRequests), keys, binary(tombstones), s.cfg.MaxAttempts); err != nil {
 		return nil, err
 	}
 	byKey, err := s.requested(ctx, keys)

@@ -1,12 +1,15 @@
 package delivery
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/contract"
 )
 
 func TestRequestsWithoutABookingHaveTheirOwnTopic(t *testing.T) {
@@ -36,4 +39,23 @@ func TestRequestsWithoutABookingHaveTheirOwnTopic(t *testing.T) {
 		rows := must(b.pool.Query(t.Context(), `SELECT concat_ws(' ', topic, key, event_type, payload->>'key', payload->>'replayed') FROM outbox ORDER BY id`))(t)
 		require.Equal(t, want, must(pgx.CollectRows(rows, pgx.RowTo[string]))(t))
 	}
+}
+
+// The id of an event has only a part of its row's id, and these rows are made within a few milliseconds.
+func TestEachRequestOfABatchHasItsOwnEvent(t *testing.T) {
+	t.Parallel()
+	const each = 3000
+	b := eventsBench(t, AtLeastOnce)
+	cfg := b.cfg
+	cfg.RequestEvents = "requests"
+	b.Store = New(b.pool, cfg)
+	var expired []NewRequest
+	var unknown []string
+	for i := range each {
+		expired = append(expired, NewRequest{Request: contract.Request{Key: fmt.Sprint("e", i), To: "a@example.test", Template: "t"}, Expired: true})
+		unknown = append(unknown, fmt.Sprint("u", i))
+	}
+	must(b.RequestEach(t.Context(), expired))(t)
+	must(b.CancelRequestedEach(t.Context(), unknown))(t)
+	require.Equal(t, 2*each, b.number(`SELECT count(*) FROM outbox`))
 }

@@ -38,6 +38,12 @@ func LoadForCommand() (Config, error) {
 	return c, envconfig.Join(Prefix, problems)
 }
 
+// LoadForMigration needs only the database, so that a test of an application can prepare one.
+func LoadForMigration() (Config, error) {
+	c, problems := envconfig.Read[Config](Prefix, envconfig.Copy(nil))
+	return c, envconfig.Join(Prefix, problems)
+}
+
 func readConfig(vars map[string]string) (Config, []error) {
 	c, problems := envconfig.Read[Config](Prefix, vars)
 	c.Program = wiring.Monolithd

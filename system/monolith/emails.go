@@ -103,13 +103,10 @@ func (s *Service) commitClaims(ctx context.Context, ids []uuid.UUID) (won []deli
 		if err != nil || len(claims) == 0 {
 			return err
 		}
-		orders := make([]string, len(claims))
-		for i, c := range claims {
-			orders[i] = c.Row.BookingID
+		for _, c := range claims {
 			s.unsureRows = append(s.unsureRows, c.Row.ID)
 		}
-		rows, _ := tx.Query(ctx, standingSQL, orders) // CollectRows returns its error
-		standing, err := pgx.CollectRows(rows, pgx.RowTo[string])
+		standing, err := standingOrders(ctx, tx, claims)
 		if err != nil {
 			return err
 		}
@@ -126,6 +123,21 @@ func (s *Service) commitClaims(ctx context.Context, ids []uuid.UUID) (won []deli
 		s.unsure = uuid.Nil()
 	}
 	return won, err
+}
+
+// standingOrders returns those orders of the claims that are still PLACED. Requests need no statement.
+func standingOrders(ctx context.Context, tx pgx.Tx, claims []delivery.Claim) ([]string, error) {
+	var orders []string
+	for _, c := range claims {
+		if !contract.IsRequestKey(c.Row.DedupeKey) {
+			orders = append(orders, c.Row.BookingID)
+		}
+	}
+	if len(orders) == 0 {
+		return nil, nil
+	}
+	rows, _ := tx.Query(ctx, standingSQL, orders) // CollectRows returns its error
+	return pgx.CollectRows(rows, pgx.RowTo[string])
 }
 
 // awaitClaimSQL waits for the end of the transaction that has claimed the rows. While its commit hangs, nobody sees its claims.

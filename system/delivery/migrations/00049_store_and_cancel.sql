@@ -7,6 +7,7 @@
 -- +goose Up
 -- A valid request as it is stored: see delivery.Prepare. NULL stands for the default of a field.
 CREATE TYPE prepared_request AS (
+    id           uuid,
     dedupe_key   text,
     digest       bytea,
     reference    text,
@@ -26,10 +27,11 @@ CREATE TYPE prepared_request AS (
     address_hash text
 );
 
--- A UUIDv7, so that new rows share their index pages.
+-- A UUIDv7, so that new rows share their index pages. The id of a mail event keeps only its first nine bytes, so it has
+-- the fraction of the millisecond. The services bring their own ids, which differ there within a process.
 CREATE FUNCTION new_notification_id() RETURNS uuid LANGUAGE sql
-RETURN encode(set_bit(set_bit(overlay(uuid_send(gen_random_uuid())
-    PLACING substr(int8send((date_part('epoch', clock_timestamp()) * 1000)::bigint), 3) FROM 1 FOR 6), 52, 1), 53, 1), 'hex')::uuid;
+RETURN (overlay(lpad(to_hex((extract(epoch FROM clock_timestamp()) * 1000 * 4096)::bigint), 15, '0') PLACING '7' FROM 13 FOR 0)
+    || encode(substr(uuid_send(gen_random_uuid()), 9), 'hex'))::uuid;
 
 -- The keys that the rows of these requests can have. One that was never attempted has no copy.
 -- +goose StatementBegin
@@ -65,10 +67,10 @@ BEGIN
 END $$;
 -- +goose StatementEnd
 
--- Stores the cancellations of different keys in place of their holds, and cancels their rows. A new key gets a tombstone.
--- It returns the rows that it has made or changed.
+-- Stores the cancellations of different keys in place of their holds, and cancels their rows. A new key gets a tombstone,
+-- with one of ids unless that is NULL. It returns the rows that it has made or changed.
 -- +goose StatementBegin
-CREATE FUNCTION cancel_requests(requests text[], attempts_allowed integer) RETURNS SETOF notifications LANGUAGE plpgsql AS $$
+CREATE FUNCTION cancel_requests(requests text[], ids uuid[], attempts_allowed integer) RETURNS SETOF notifications LANGUAGE plpgsql AS $$
 DECLARE
     new_keys text[];
 BEGIN
@@ -86,8 +88,8 @@ BEGIN
         RETURN QUERY
         INSERT INTO notifications AS n
             (id, dedupe_key, booking_id, type, channel, recipient, payload, status, generation, attempt_limit, cancel_requested)
-        SELECT new_notification_id(), request, '', 'TRANSACTIONAL', 'EMAIL', '', '{}', 'CANCELLED', 1, attempts_allowed, true
-        FROM unnest(new_keys) AS request
+        SELECT coalesce(id, new_notification_id()), request, '', 'TRANSACTIONAL', 'EMAIL', '', '{}', 'CANCELLED', 1, attempts_allowed, true
+        FROM unnest(new_keys, ids[:cardinality(new_keys)]) AS u(request, id)
         ON CONFLICT DO NOTHING
         RETURNING n.*;
     END IF;
@@ -200,7 +202,8 @@ BEGIN
     WITH inserted AS (
         INSERT INTO notifications AS n (id, dedupe_key, event_id, booking_id, generation, type, channel, recipient, payload, status,
             cancel_requested, attempt_limit, send_after, next_attempt_at, expires_at, scheduled)
-        SELECT new_notification_id(), a.dedupe_key, a.dedupe_key, coalesce(a.booking_id, ''), coalesce(a.generation, 1), a.type, a.channel,
+        SELECT coalesce(a.id, new_notification_id()), a.dedupe_key, a.dedupe_key,
+            coalesce(a.booking_id, ''), coalesce(a.generation, 1), a.type, a.channel,
             CASE WHEN a.erased THEN '' ELSE a.recipient END,
             CASE WHEN a.erased THEN '{}' ELSE a.payload END,
             CASE WHEN a.erased THEN 'CANCELLED' WHEN a.stale THEN 'EXPIRED' ELSE 'PENDING' END,

@@ -72,7 +72,7 @@ func (all *uploads) read(ctx context.Context, r io.Reader, size int64) (body []b
 }
 
 // collect is called when a large request is no longer needed. It leaves several copies of its body, which
-// notifyd's GOGC would let pile up to four times the memory of the emails that are being sent.
+// the services' GOGC would let pile up to four times the memory of the emails that are being sent.
 func (all *uploads) collect(bytes int) {
 	if all.garbage.Add(int64(bytes)) >= contract.MaxRequestBytes/2 {
 		all.garbage.Store(0)

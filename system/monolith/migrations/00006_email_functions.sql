@@ -172,7 +172,7 @@ DECLARE
 BEGIN
     WHILE cardinality(requests) > 0 LOOP
         BEGIN
-            untried := ARRAY(SELECT dedupe_key FROM cancel_requests(requests, 0) WHERE token = 0 AND strpos(dedupe_key, ':resend:') = 0);
+            untried := ARRAY(SELECT dedupe_key FROM cancel_requests(requests, NULL, 0) WHERE token = 0 AND strpos(dedupe_key, ':resend:') = 0);
             IF cardinality(untried) = cardinality(requests) THEN
                 RETURN outcomes;
             END IF;

@@ -72,7 +72,7 @@ func (s *memoryShare) reservation(n memoryNeed) *memoryReservation {
 	return &memoryReservation{of: s, bytes: min(copiesInMemory*n.files, s.size)}
 }
 
-// release collects the garbage before much of it piles up: with notifyd's GOGC, the heap would grow to five
+// release collects the garbage before much of it piles up: with the services' GOGC, the heap would grow to five
 // times the limit. That is cheap, because the emails hold no pointers.
 func (s *memoryShare) release(bytes int64) {
 	if s.garbage.Add(bytes) >= s.size/2 {
