@@ -121,6 +121,15 @@ jobs:
       - run: bash .ci/skips.sh runner make test-long PKGS=./apptest ARGS=-run=Container
       - run: bash .ci/skips.sh runner make cases CASES=smoke ARGS=-run=Container
       - run: make inbox-examples CHROMIUM=google-chrome
+      - uses: actions/setup-java@v5.7.0
+        with:
+          distribution: temurin
+          java-version: "25"
+      - uses: actions/setup-python@v6.2.0
+        with:
+          python-version: "3.15"
+      # The runner has Maven, and PHP with pdo_pgsql.
+      - run: make sql-examples
 
   scenarios:
     name: ${{ matrix.name }}

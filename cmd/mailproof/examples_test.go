@@ -17,6 +17,10 @@ func TestDocsShowTheExamplesThatRun(t *testing.T) {
 		{"docs/fakes/resend-api.md", "go-test", "go", "fakes/resendapi/example_retry_test.go"},
 		{"docs/system/send-from-go.md", "go-send", "go", "system/monolith/example_send_test.go"},
 		{"docs/system/send-from-go.md", "go-outbox", "go", "system/outbox/example_request_test.go"},
+		{"docs/system/send-in-a-transaction.md", "psycopg", "python", "examples/sql/python/refunds.py"},
+		{"docs/system/send-in-a-transaction.md", "pdo", "php", "examples/sql/php/refunds.php"},
+		{"docs/system/send-in-a-transaction.md", "jdbc", "java", "examples/sql/java/Refunds.java"},
+		{"docs/system/send-in-a-transaction.md", "database-sql", "go", "system/monolith/example_sql_test.go"},
 		{"docs/fakes/replace-mailpit.md", "pytest", "python", "examples/inbox/pytest/test_reset.py"},
 		{"docs/fakes/replace-mailpit.md", "playwright", "js", "examples/inbox/playwright/reset.spec.js"},
 	} {
