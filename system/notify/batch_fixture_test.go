@@ -62,7 +62,7 @@ func newBridged(t *testing.T) bridged {
 	s.alerts = alerts.New((&outage.Watch{DB: pool}).Filter(s.store), s.log, s.metrics, "")
 	s.log = slog.New(slog.NewTextHandler(s.logged, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
 	s.requests = request.New(request.Config{
-		Store: s.store, Templates: templates, Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: time.Hour, Wake: func(contract.MailType) {},
+		Store: s.store, Pool: s.pool, Templates: templates, Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: time.Hour, Wake: func(contract.MailType) {},
 	})
 	return s
 }
