@@ -39,7 +39,7 @@ BEGIN
         key := substr(stored.request, length('request:') + 1);
         outcome := stored.outcome;
         IF outcome = 'conflict' THEN
-            RAISE SQLSTATE 'MP409' USING MESSAGE = format('key "%s" was used for another email: repeat that one exactly, replace it, or use a new key', key);
+            RAISE SQLSTATE 'MP409' USING MESSAGE = format('key "%s" has other values: repeat them exactly, replace the email, or use a new key', key);
         ELSIF outcome = 'requested' THEN
             passed := check_new_email(stored.made); -- PERFORM would start a query for each email
         END IF;
