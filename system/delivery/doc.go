@@ -52,6 +52,8 @@
 //	ask_again        UNKNOWN, own token, idempotent, key alive, viable    PENDING; limit ≥ attempts + 1; unsettled kept
 //	discard          UNKNOWN                                              marked, and never PENDING again; not in rowmodel
 //	send_again       SENT, EXPIRED or UNKNOWN, no cancellation            (its row stays) a PENDING row under "<key>:resend:<n>"
+//	                 or DEAD, for a corrected address; not in rowmodel
+//	mark_copied      DEAD before its first claim, and being copied        unchanged; its token is 1; not in rowmodel
 //	delay_copy       the row that send_again has just made                unchanged; it is due later; not in rowmodel
 //	stamp_dlq        DEAD, the version of the confirmed dead letter       marked as published
 //

@@ -32,10 +32,15 @@ WITH erased AS (
   RETURNING n.id, n.dedupe_key
 ), mails AS (
   DELETE FROM notification_mails m WHERE m.notification_id = ANY(ARRAY(SELECT id FROM erased))
-), files AS (
-  DELETE FROM notification_attachments a WHERE a.dedupe_key = ANY(ARRAY(SELECT split_part(dedupe_key, ':resend:', 1) FROM erased))
 )
-SELECT count(*) FROM erased`
+SELECT coalesce(array_agg(dedupe_key), '{}') FROM erased`
+
+// sqlEraseFiles deletes the files of the sendings $1, unless another sending of their request still has a recipient. It
+// locks that one: if both were erased at once, each would leave the files to the other.
+var sqlEraseFiles = `-- erase_files
+DELETE FROM notification_attachments a
+WHERE a.dedupe_key = ANY(ARRAY(SELECT split_part(k, ':resend:', 1) FROM unnest($1::text[]) AS k)) AND NOT EXISTS (
+  SELECT FROM notifications n WHERE n.dedupe_key = ANY(a.dedupe_key || ` + resendKeys("a") + `) AND n.recipient <> '' FOR SHARE)`
 
 // Addressed says whom a row is for.
 type Addressed struct {
@@ -58,17 +63,22 @@ func (s *Store) Recipients(ctx context.Context, after uuid.UUID, limit int) ([]A
 }
 
 // Erase cancels the rows that are not finished, and removes the recipient, the data, the bytes and the
-// attachments of all but those that are being sent. It must run in a transaction ([Store.On]).
+// attachments of all but those that are being sent. Attachments stay while a sending to another address
+// needs them. It must run in a transaction ([Store.On]).
 func (s *Store) Erase(ctx context.Context, ids []uuid.UUID) (cancelled, erased int, err error) {
 	if _, ok := s.db.(pgx.Tx); !ok {
 		return 0, 0, errors.New("erase: not in a transaction")
 	}
 	stopped, err := s.rows(ctx, sqlEraseCancel, ids)
+	var keys []string
 	if err == nil {
-		erased, err = scalar[int](ctx, s.db, sqlErase, ids)
+		keys, err = scalar[[]string](ctx, s.db, sqlErase, ids)
+	}
+	if err == nil {
+		_, err = s.db.Exec(ctx, sqlEraseFiles, keys)
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("erase %d rows: %w", len(ids), err)
 	}
-	return len(stopped), erased, nil
+	return len(stopped), len(keys), nil
 }

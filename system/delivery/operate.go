@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -135,10 +136,12 @@ UPDATE notification_requests SET cancelled_at = cancelled_at WHERE dedupe_key = 
 	sqlSendAgainLock = `-- send_again_lock
 SELECT ` + columns + ` FROM notifications n WHERE n.dedupe_key = $1 FOR UPDATE`
 
+	// sqlSendAgainCheck judges a copy of the sending $2, whose first sending is $1. $3 says that it has a new address.
 	sqlSendAgainCheck = `-- send_again_check
 SELECT CASE
     WHEN $1 LIKE '%:resend:%' THEN 'it is a second sending itself, name the first'
     WHEN $1 LIKE '%:resend' THEN 'its key ends with ":resend", so a copy would count as that of another key: request it again under a new key'
+    WHEN n.recipient = '' AND $1 <> $2 THEN 'the address of its last copy was erased or deleted: name one with --to'
     WHEN n.recipient = '' AND n.status IN ('SENT', 'EXPIRED', 'UNKNOWN') AND n.discarded_at IS NULL THEN 'its data was erased'
     WHEN ` + suppressed + ` THEN '` + SuppressedError + `'
     WHEN n.cancel_requested OR n.status = 'CANCELLED' OR ` + cancellation + ` = 'stored'
@@ -146,26 +149,34 @@ SELECT CASE
     WHEN ` + cancellation + ` = 'held' THEN 'its cancellation is in progress or parked'
     WHEN n.recipient = '' AND (n.status = 'DEAD' OR n.discarded_at IS NOT NULL)
       THEN 'its content was deleted after the retention: request it again under a new key'
-    WHEN n.status = 'DEAD' THEN 'it is dead: replay it'
-    WHEN n.status IN ('PENDING', 'FAILED', 'SENDING') THEN 'it is still on its way'
-    WHEN EXISTS (SELECT FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("n") + `)
+    WHEN n.status = 'DEAD' AND NOT $3 AND $1 <> $2 THEN 'its last copy is dead: replay ' || $2
+    WHEN n.status = 'DEAD' AND NOT $3 THEN 'it is dead: replay it'
+    WHEN original.status IN ('PENDING', 'FAILED', 'SENDING') THEN 'it is still on its way'
+    WHEN EXISTS (SELECT FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("original") + `)
       AND r.status IN ('PENDING', 'FAILED', 'SENDING'))
       THEN 'a second sending is still on its way'
-    WHEN EXISTS (SELECT FROM notifications r WHERE r.dedupe_key = n.dedupe_key || ':resend:' || ` + maxResends + `)
+    WHEN EXISTS (SELECT FROM notifications r WHERE r.dedupe_key = original.dedupe_key || ':resend:' || ` + maxResends + `)
       THEN 'it was sent again ` + maxResends + ` times'
     ELSE '' END
-FROM notifications n WHERE n.dedupe_key = $1`
+FROM notifications original, notifications n WHERE original.dedupe_key = $1 AND n.dedupe_key = $2`
 
-	// sqlSendAgain: absent → PENDING under the next key of the intent (OB-12).
+	// sqlSendAgain: absent → PENDING under the next key of the intent (OB-12). It copies the sending $5 for the
+	// recipient $6. The payload of a ticket has its recipient too, and must not keep another one.
 	sqlSendAgain = `-- send_again
 INSERT INTO notifications AS n
   (id, dedupe_key, booking_id, campaign_id, event_id, type, channel, recipient, payload, status, generation, attempt_limit, unchecked)
-SELECT $2, o.dedupe_key || ':resend:' || (1 + (SELECT coalesce(max(split_part(r.dedupe_key, ':resend:', 2)::int), 0)
-    FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("o") + `))),
-  o.booking_id, o.campaign_id, 'resend:' || $2::uuid, o.type, o.channel, o.recipient,
-  CASE WHEN $4 THEN o.payload || '{"resend_note": true}' ELSE o.payload END, 'PENDING', o.generation, $3,
-  o.unchecked AND o.status <> 'SENT'
-FROM notifications o WHERE o.dedupe_key = $1
+SELECT $2, original.dedupe_key || ':resend:' || (1 + (SELECT coalesce(max(split_part(r.dedupe_key, ':resend:', 2)::int), 0)
+    FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("original") + `))),
+  o.booking_id, o.campaign_id, 'resend:' || $2::uuid, o.type, o.channel, $6::text,
+  CASE WHEN $4 THEN addressed.payload || '{"resend_note": true}'
+    WHEN addressed.payload ? 'resend_note' THEN addressed.payload - 'resend_note'
+    ELSE addressed.payload END,
+  'PENDING', o.generation, $3, o.unchecked AND o.status <> 'SENT'
+FROM notifications original, notifications o,
+  LATERAL (SELECT CASE o.channel WHEN 'SMS' THEN 'phone' ELSE 'recipient' END AS name) field,
+  LATERAL (SELECT CASE WHEN o.recipient <> $6 AND jsonb_typeof(o.payload -> field.name) = 'string'
+    THEN o.payload || jsonb_build_object(field.name, $6::text) ELSE o.payload END AS payload) addressed
+WHERE original.dedupe_key = $1 AND o.dedupe_key = $5
 RETURNING ` + columns
 )
 
@@ -178,12 +189,7 @@ RETURNING ` + columns
 // It must run in a transaction ([Store.On]): the lock on the first email's row has to be held until
 // the new row is committed. A later cancellation of the booking also cancels the new email.
 func (s *Store) SendAgain(ctx context.Context, key string) (Row, error) {
-	return s.sendAgain(ctx, key, false)
-}
-
-// SendAgainWithNote is [Store.SendAgain] for a person who may have the first email: see [Row.HasResendNote].
-func (s *Store) SendAgainWithNote(ctx context.Context, key string) (Row, error) {
-	return s.sendAgain(ctx, key, true)
+	return s.SendCopy(ctx, key, Copy{})
 }
 
 // HasResendNote reports whether the email must ask its reader to ignore it if the first one arrived.
@@ -215,31 +221,38 @@ func (s *Store) lockFirstSending(ctx context.Context, key string) ([]Row, error)
 	return s.rows(ctx, sqlSendAgainLock, key)
 }
 
-func (s *Store) sendAgain(ctx context.Context, key string, note bool) (Row, error) {
+// Copy says how a second email differs from the first.
+type Copy struct {
+	// To is a corrected address or number, which the caller has checked. A DEAD email can be copied to one, and
+	// marketing cannot. Without it, the copy goes where the newest sending went.
+	To string
+	// Note is for a person who may have the first email: see [Row.HasResendNote].
+	Note bool
+}
+
+// SendCopy is [Store.SendAgain] with changes.
+func (s *Store) SendCopy(ctx context.Context, key string, c Copy) (Row, error) {
 	fail := func(err error) (Row, error) { return Row{}, fmt.Errorf("send %s again: %w", key, err) }
 	if _, ok := s.db.(pgx.Tx); !ok {
 		return fail(errors.New("not in a transaction"))
 	}
-	found, err := s.lockFirstSending(ctx, key)
+	source, err := s.lockSource(ctx, key, c)
 	if err != nil {
 		return fail(err)
 	}
-	if len(found) == 0 {
-		return fail(ErrNoRow)
-	}
-	res, err := s.db.Query(ctx, sqlSendAgainCheck, key)
-	if err != nil {
-		return fail(err)
-	}
-	reason, err := pgx.CollectExactlyOneRow(res, pgx.RowTo[string])
+	reason, err := s.whyNoCopy(ctx, key, source, c)
 	if err != nil {
 		return fail(err)
 	}
 	if reason != "" {
 		return Row{}, &SendAgainRefused{DedupeKey: key, Reason: reason}
 	}
-	id := uuid.NewV7()
-	made, err := s.rows(ctx, sqlSendAgain, key, id, s.cfg.MaxAttempts, note)
+	if source.Token == 0 && source.Status == Dead {
+		if _, err := s.db.Exec(ctx, sqlMarkCopied, key); err != nil {
+			return fail(err)
+		}
+	}
+	made, err := s.rows(ctx, sqlSendAgain, key, uuid.NewV7(), s.cfg.MaxAttempts, c.Note, source.DedupeKey, cmp.Or(c.To, source.Recipient))
 	if err != nil {
 		return fail(err)
 	}
@@ -247,4 +260,49 @@ func (s *Store) sendAgain(ctx context.Context, key string, note bool) (Row, erro
 		return fail(fmt.Errorf("%d rows were made", len(made)))
 	}
 	return made[0], nil
+}
+
+// lockSource locks the first sending, and the one that the copy is made of. It returns the latter.
+func (s *Store) lockSource(ctx context.Context, key string, c Copy) (Row, error) {
+	found, err := s.lockFirstSending(ctx, key)
+	if err != nil {
+		return Row{}, err
+	}
+	if len(found) == 0 {
+		return Row{}, ErrNoRow
+	}
+	sendings, err := s.Sendings(ctx, key)
+	if err != nil {
+		return Row{}, err
+	}
+	if len(sendings) == 0 || sendings[0].DedupeKey != key { // sqlSendAgainCheck refuses such a key
+		return found[0], nil
+	}
+	found, err = s.rows(ctx, sqlSendAgainLock, sourceOfCopy(sendings, c.To != "").DedupeKey)
+	if err != nil {
+		return Row{}, err
+	}
+	if len(found) == 0 {
+		return Row{}, ErrNoRow
+	}
+	return found[0], nil
+}
+
+// whyNoCopy returns the reason for a refusal, or "".
+func (s *Store) whyNoCopy(ctx context.Context, key string, source Row, c Copy) (string, error) {
+	reason, err := scalar[string](ctx, s.db, sqlSendAgainCheck, key, source.DedupeKey, c.To != "")
+	switch {
+	case err != nil || reason != "":
+		return reason, err
+	case c.To != "":
+		return s.whyNotTo(ctx, source, c.To)
+	case source.DedupeKey == key:
+		return "", nil
+	}
+	// An erasure leaves the address in a copy that is being sent.
+	isErased, err := s.wasErased(ctx, source.Recipient)
+	if isErased {
+		return "its data was erased", nil
+	}
+	return "", err
 }

@@ -34,7 +34,7 @@ func TestOnlyTheSendingThatAsksForItHasTheNote(t *testing.T) {
 	for _, note := range []bool{true, false} {
 		must(b.Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
 		require.NoError(t, pgx.BeginFunc(t.Context(), b.pool, func(tx pgx.Tx) error {
-			row, err := b.On(tx).sendAgain(t.Context(), key, note)
+			row, err := b.On(tx).SendCopy(t.Context(), key, Copy{Note: note})
 			id = row.ID
 			return err
 		}))

@@ -116,4 +116,5 @@ func runSuppressions(t *testing.T, s *Store, r explained) {
 	must(s.Recipients(ctx, r.sent, batch))(t)
 	must(s.rows(ctx, sqlEraseCancel, []uuid.UUID{r.pending}))(t)
 	explainOnly(t, s, sqlErase, []uuid.UUID{r.pending, r.sent})
+	explainOnly(t, s, sqlEraseFiles, []string{"request:1"})
 }

@@ -146,13 +146,20 @@ func (p Program) sendAgainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "send-again KEY", Short: "Send an email a second time under a new key, for a customer who asks for it", Args: cobra.ExactArgs(1),
 		Long: "Send an email a second time under a new key, for a customer who asks for it.\n\n" +
-			"If the first one is UNKNOWN, the copy replaces it: it gets no further attempt, and its alert ends.",
+			"If the first one is UNKNOWN, the copy replaces it: it gets no further attempt, and its alert ends.\n\n" +
+			"With --to, the copy goes to a corrected address, and so do later copies. A DEAD email is then discarded.\n" +
+			"That is refused for a campaign's email, and for an address that is malformed, was erased or has bounced.",
 		Example: `  $program send-again ticket:b1 --why "the customer deleted it"
-  $program send-again ticket:b2 --note --why "the outcome is unknown"`,
+  $program send-again ticket:b2 --note --why "the outcome is unknown"
+  $program send-again request:refund-42 --to anna@example.test --why "the address had a typo"`,
 		RunE: operation(p, &r, dlq.Operator.SendAgain),
 	}
 	auditFlags(cmd, &r)
 	cmd.Flags().BoolVar(&r.Note, "note", false, `begin it with "if you already have it, please ignore this one", in its language`)
+	cmd.Flags().Func("to", "send it to this corrected `address`, or phone number for an SMS", func(to string) error {
+		r.To = &to
+		return nil
+	})
 	return cmd
 }
 

@@ -17,10 +17,10 @@ import (
 func (p Program) traceCommand() *cobra.Command {
 	asJSON := false
 	cmd := &cobra.Command{
-		Use:   "trace KEY|BOOKING|ADDRESS",
+		Use:   "trace KEY|REFERENCE|BOOKING|ADDRESS",
 		Short: "Show what happened to an email, or to all emails of a booking, and why",
 		Long: "It reads the rows, alerts, mail events and the audit, and the log of the mail provider if $PROGRAM_PROVIDER_LOG_URL\n" +
-			"is set. It changes nothing.",
+			"is set. It changes nothing. After the retention, a request's key or reference still finds its status.",
 		Example: `  $program trace ticket:b1
   $program trace anna@example.test
   $program trace b1 --json`,
@@ -62,7 +62,10 @@ func printTrace(out io.Writer, r trace.Report) error {
 	for _, m := range r.Mails {
 		terminal.Row(w, strings.TrimSpace("Did they get "+m.DedupeKey+"? "+m.Answer+" "+m.Copies))
 	}
-	if len(r.Mails) == 0 {
+	for _, m := range r.Deleted {
+		terminal.Row(w, "Did they get "+m.DedupeKey+"? "+m.Answer)
+	}
+	if len(r.Mails) == 0 && len(r.Findings) > 0 {
 		terminal.Row(w, strings.Join(r.Findings, ". "))
 	}
 	for _, a := range r.Advice {

@@ -93,8 +93,14 @@ func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, sta
 		replays = "It was discarded, and this overrules that decision. " + replays
 	}
 	offer(dead && sendable, "replay", "Replay", replays, risk)
-	offer(repeatable && sendable && !isCopy(r), "send-again", "Send again",
-		"Sends a copy to the same recipient. Any code or link in it stays the same, and may have expired.", risk)
+	copyable := repeatable && sendable
+	copiesTo := "the same recipient"
+	if newest := len(m.Others) - 1; newest >= 0 && m.Others[newest].To != r.Recipient {
+		copyable = m.Others[newest].To != "" && !cancelled
+		copiesTo = m.Others[newest].To + ", like the last one"
+	}
+	offer(copyable && !isCopy(r), "send-again", "Send again",
+		"Sends a copy to "+copiesTo+". Any code or link in it stays the same, and may have expired.", risk)
 	offer(unknown, "found", "Record as arrived", "Use this if the recipient or the provider confirms it.", sendsNothing)
 	offer(dead && open, "discard", "Discard", "Takes it off the first screen."+kept, sendsNothing)
 	offer(unknown && open, "discard-unknown", "Discard", "Takes it off the first screen, and ends its alert."+kept, sendsNothing)

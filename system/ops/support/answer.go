@@ -44,11 +44,8 @@ func summarise(r delivery.Row, m trace.Mail) summary {
 }
 
 func summariseDeleted(r delivery.Row) summary {
-	a := answer{Tone: neutral, Short: "No", Text: "It was not sent."}
-	if r.Status == delivery.Sent {
-		a = answer{Tone: good, Short: "Sent", Text: "It was sent on " + trace.Clock(r.ChangedAt) + "."}
-	}
-	a.Text += " Its details, and any bounce, were deleted after the retention."
+	kept := trace.DeletedAnswer(r)
+	a := answer{Tone: kept.Tone, Short: kept.Short, Text: kept.Text}
 	return summary{answer: a, Key: r.DedupeKey, Kind: "Message", Created: cmp.Or(r.CreatedAt, r.ChangedAt), Deleted: true}
 }
 

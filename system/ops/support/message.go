@@ -141,7 +141,11 @@ func (m *message) addRemarks(r delivery.Row, traced trace.Mail, suppression stri
 	if suppression != "" {
 		m.Remarks = append(m.Remarks, suppression)
 	}
-	if i := slices.IndexFunc(m.Others, func(s summary) bool { return s.Tone == good }); i >= 0 && m.Tone != good {
+	hasArrived := func(s summary) bool {
+		hadWrongAddress := s.To != m.To && s.Created.Before(m.Created)
+		return s.Tone == good && !hadWrongAddress
+	}
+	if i := slices.IndexFunc(m.Others, hasArrived); i >= 0 && m.Tone != good {
 		m.Remarks = append([]string{"About this sending: " + strings.Replace(m.Text, trace.AskRecipient, "", 1)}, m.Remarks...)
 		m.answer = answer{Tone: good, Short: m.Others[i].Short, Text: anotherSucceeded + " " + m.Others[i].Text}
 	}

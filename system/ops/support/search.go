@@ -51,7 +51,13 @@ type list struct {
 	Address     string // that was searched for, if more was typed
 	Suppression string
 	Retention   time.Duration
+
+	Referenced      []summary // the requests with the reference that was searched for
+	OlderReferenced string    // the link to their next page
 }
+
+// IsEmpty reports that a search has found nothing.
+func (l list) IsEmpty() bool { return len(l.Messages)+len(l.Referenced)+len(l.Parked) == 0 }
 
 // list runs a statement that returns positions. link is the query string of its first page.
 func (p *page) list(ctx context.Context, link url.Values, after, sql string, args ...any) (list, error) {
@@ -126,18 +132,33 @@ func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, e
 }
 
 func (p *page) search(ctx context.Context, q trace.Query, after string) (screen, error) {
+	var l list
+	var err error
+	if contract.IsRequestKey(after) {
+		err = p.addReferenced(ctx, q, after, &l)
+	} else {
+		l, err = p.find(ctx, q, after)
+	}
+	return screen{Template: "results", Title: "Messages for " + q.Text, Query: q.Text, Body: l}, err
+}
+
+// find returns one page of the messages of a recipient, a booking or a key. The first page has all else that is found.
+func (p *page) find(ctx context.Context, q trace.Query, after string) (list, error) {
 	q, err := q.WithMisspelt(ctx, p.db)
 	if err != nil {
-		return screen{}, err
+		return list{}, err
 	}
 	l, err := p.list(ctx, url.Values{"q": {q.Text}}, after, trace.SearchSQL, q.Args()...)
 	if err == nil && after == "" {
 		err = p.addContext(ctx, q, &l)
 	}
+	if err == nil && after == "" {
+		err = p.addReferenced(ctx, q, "", &l)
+	}
 	if q.Address != q.Text {
 		l.Address = q.Address
 	}
-	return screen{Template: "results", Title: "Messages for " + q.Text, Query: q.Text, Body: l}, err
+	return l, err
 }
 
 // addContext adds what explains a missing message: a parked event, a suppression, or the retention.
@@ -150,7 +171,7 @@ func (p *page) addContext(ctx context.Context, q trace.Query, l *list) (err erro
 	if err != nil {
 		return err
 	}
-	request, err := p.store.Requested(ctx, strings.TrimPrefix(q.Text, contract.RequestKey("")))
+	request, err := p.store.Requested(ctx, q.CallersKey())
 	if err != nil {
 		return unlessNoRow(err)
 	}

@@ -41,10 +41,12 @@ var (
     coalesce(substring(n.dedupe_key FROM ':resend:(\d{1,2})$')::int + 1, 1)) IS NULL
   AND CASE WHEN n.dedupe_key LIKE '%:resend:%' THEN NOT ` + anySendingArrived + ` ELSE true END`
 
+	// anySendingArrived leaves out the earlier sendings to another address, because that one was wrong.
 	anySendingArrived = `coalesce((
   SELECT bool_or(s.status = 'SENT' AND (SELECT true FROM provider_reports b WHERE b.notification_id = s.id AND b.event` + isBounce + ` LIMIT 1) IS NULL
     OR s.status = 'SENT' AND ` + copies.DespiteBounce("s") + `)
-  FROM notifications s WHERE s.dedupe_key = ANY(split_part(n.dedupe_key, ':resend:', 1) || ARRAY(
+  FROM notifications s WHERE (s.recipient = n.recipient OR s.created_at > n.created_at)
+  AND s.dedupe_key = ANY(split_part(n.dedupe_key, ':resend:', 1) || ARRAY(
     SELECT split_part(n.dedupe_key, ':resend:', 1) || ':resend:' || k FROM generate_series(1, 50) AS k))), false)`
 
 	sqlExpired = `-- expired

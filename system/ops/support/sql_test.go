@@ -43,6 +43,8 @@ SELECT CASE WHEN status = 'DEAD' THEN 'discard' ELSE 'replay' END, id, dedupe_ke
 INSERT INTO provider_reports (notification_id, event, provider_id, reason, told_at, marketing)
 SELECT id, 'bounced', '', '', changed_at, type = 'MARKETING' FROM notifications
 WHERE status = 'SENT' AND (type = 'MARKETING' OR dedupe_key LIKE 'ticket:%11');
+INSERT INTO notification_requests (dedupe_key, reference, status, ended_at)
+SELECT 'request:' || i, CASE WHEN i % 2 = 0 THEN 'festival' ELSE 'order-' || i END, 'SENT', now() FROM generate_series(1, 10000) AS i;
 INSERT INTO bounced_copies SELECT notification_id, 'b' FROM provider_reports;
 INSERT INTO provider_deliveries (notification_id, provider_ids) SELECT id, '{b}' FROM notifications WHERE status = 'SENT' AND type <> 'MARKETING';
 INSERT INTO alerts (kind, dedupe_key, incident, details) SELECT 'mail-dead', dedupe_key, '1', '' FROM notifications WHERE type = 'SMS';
@@ -82,6 +84,8 @@ func TestNoStatementScansTheTable(t *testing.T) {
 		e.Explain("expired", sqlExpired, paging...)
 	}
 	e.Explain("misspelt", trace.MisspeltSQL, []string{"%guest7exampletest%"})
+	e.Explain("reference", trace.ReferenceSQL, "festival", "", pageSize+1)
+	e.Explain("reference", trace.ReferenceSQL, "festival", "request:5000", pageSize+1)
 	e.Explain("arrived", sqlArrived, uuid.UUID{15: 11})
 	e.Explain("handled", sqlHandled, "ticket:11", "olga", "they called")
 	e.Explain("parked", sqlParked, 0, pageSize+1)

@@ -11,7 +11,7 @@ import (
 
 // advise returns the commands that fit the states. A message that waits or has arrived needs none.
 func advise(s Report) []Advice {
-	if len(s.Mails) == 0 {
+	if len(s.Mails) == 0 && len(s.Deleted) == 0 {
 		return adviseOnMissing(s)
 	}
 	var all []Advice
@@ -38,7 +38,10 @@ func advise(s Report) []Advice {
 		case m.cancelled:
 		case status == delivery.Dead:
 			add("Once the cause is fixed, send it:", `dlq replay --key KEY --why "the cause is fixed"`)
-			add("If it cannot be fixed, as with a wrong address, discard it:", `dlq discard --key KEY --why "it cannot be delivered"`)
+			if contract.MailType(m.Type) != contract.Marketing {
+				add("If the address is wrong, send a copy to the right one:", `send-again KEY --to ADDRESS --why "the address was wrong"`)
+			}
+			add("If it cannot be fixed, discard it:", `dlq discard --key KEY --why "it cannot be delivered"`)
 		case m.tone == Bad && contract.MailType(m.Type) != contract.Marketing: // it bounced or expired
 			add("If the address works and the message is still useful:", `send-again KEY --why "it did not arrive"`)
 		}

@@ -27,9 +27,9 @@ func whyNotFound(s Report) string {
 	deleted := "the email was deleted after " + s.variable("RETENTION")
 	switch {
 	case ParseQuery(s.Asked).Address != "":
-		return "the customer may have given another address, so try their booking. Or " + deleted
+		return "the customer may have given another address, so try their booking or reference. Or " + deleted
 	case s.monolith:
-		return "there is no such order, or " + deleted
+		return "there is no such order, key or reference, or " + deleted
 	}
 	return "its event has not arrived yet, was parked, or was lost and needs bookingd re-emit. Or " + deleted
 }

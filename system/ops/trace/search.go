@@ -16,8 +16,8 @@ import (
 	"mailproof/system/delivery"
 )
 
-// Query finds messages by what a person typed: an address, a phone number, a booking or a key.
-// It is always tried as a key and a booking too, which may look like anything.
+// Query finds messages by what a person typed: an address, a phone number, a reference, a booking or a key.
+// It is always tried as the last three too, which may look like anything.
 type Query struct {
 	Text    string
 	Address string

@@ -48,6 +48,7 @@ type Report struct {
 	BookingID string                  `json:"booking_id,omitempty"`
 	Cancel    *delivery.BookingCancel `json:"cancel,omitempty"` // the newest that notifyd has received
 	Mails     []Mail                  `json:"mails"`
+	Deleted   []DeletedMail           `json:"deleted,omitempty"`
 	Timeline  []Moment                `json:"timeline"`
 	Findings  []string                `json:"findings"`
 	Advice    []Advice                `json:"advice,omitempty"`
@@ -114,12 +115,17 @@ type Moment struct {
 
 // Of reports on a dedupe key and the other emails of its booking, or on a booking if
 // there is no such key, or else on the request with that key, or on the newest messages to that address or number.
-// If nothing is found, the report says so.
+// It adds the requests with that reference. If nothing is found, the report says so.
 func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
 	s, err := t.ofKeyOrBooking(ctx, asked)
-	if q := ParseQuery(asked); err == nil && len(s.Mails) == 0 && q.IsRecipient() {
+	q := ParseQuery(asked)
+	if err == nil && len(s.Mails) == 0 && q.IsRecipient() {
 		s, err = t.ofRecipient(ctx, q, s)
 	}
+	if err == nil {
+		err = t.addRequests(ctx, q, &s)
+	}
+	slices.SortStableFunc(s.Timeline, func(a, b Moment) int { return a.At.Compare(b.At) })
 	s.Advice = advise(s)
 	return s, err
 }
@@ -137,22 +143,49 @@ func (t Tracer) ofRecipient(ctx context.Context, q Query, none Report) (Report, 
 	slices.SortFunc(rows, func(a, b delivery.Row) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	all := Report{Asked: none.Asked, monolith: t.Monolith}
 	for _, r := range rows {
-		if slices.ContainsFunc(all.Mails, func(m Mail) bool { return m.DedupeKey == r.DedupeKey }) {
-			continue // it came with another email of its booking
-		}
-		part, err := t.ofKeyOrBooking(ctx, r.DedupeKey)
-		if err != nil {
+		if err := t.addMail(ctx, r, &all); err != nil {
 			return all, err
 		}
-		all.Mails = append(all.Mails, part.Mails...)
-		all.Timeline = append(all.Timeline, part.Timeline...)
-		all.Findings = append(all.Findings, part.Findings...)
 	}
-	slices.SortStableFunc(all.Timeline, func(a, b Moment) int { return a.At.Compare(b.At) })
 	if len(ids) == most {
 		all.Findings = append(all.Findings, fmt.Sprintf("these are the newest %d messages; the support page lists all", most))
 	}
 	return all, nil
+}
+
+// addMail adds a row with its other sendings, or with the other emails of its booking.
+func (t Tracer) addMail(ctx context.Context, r delivery.Row, all *Report) error {
+	if all.has(r.DedupeKey) {
+		return nil
+	}
+	hasBooking := r.BookingID != "" && slices.ContainsFunc(all.Mails, func(m Mail) bool { return m.BookingID == r.BookingID })
+	if !hasBooking {
+		part, err := t.ofKeyOrBooking(ctx, r.DedupeKey)
+		if err != nil {
+			return err
+		}
+		all.Mails = append(all.Mails, part.Mails...)
+		all.Timeline = append(all.Timeline, part.Timeline...)
+		all.Findings = append(all.Findings, part.Findings...)
+		if len(part.Mails) == 0 {
+			return nil // the retention has just deleted it
+		}
+	}
+	if all.has(r.DedupeKey) {
+		return nil
+	}
+	// Its booking has more emails than are read together.
+	m, err := t.Mail(ctx, r)
+	if err != nil {
+		return err
+	}
+	all.Mails = append(all.Mails, m)
+	all.Timeline = append(all.Timeline, timeline(Report{Mails: []Mail{m}})...)
+	return nil
+}
+
+func (s Report) has(key string) bool {
+	return slices.ContainsFunc(s.Mails, func(m Mail) bool { return m.DedupeKey == key })
 }
 
 func (t Tracer) ofKeyOrBooking(ctx context.Context, asked string) (Report, error) {

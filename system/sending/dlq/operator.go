@@ -219,14 +219,18 @@ func (o Operator) SendAgain(ctx context.Context, r Request) (*Mail, error) {
 	if err := r.validateAudit(); err != nil {
 		return nil, err
 	}
+	if r.To != nil {
+		r.Why += correctedNote
+	}
 	var row delivery.Row
 	committing := false
 	err := o.transaction(ctx, func(ctx context.Context, tx pgx.Tx) (err error) {
-		sendAgain := o.Store.On(tx).SendAgain
-		if r.Note {
-			sendAgain = o.Store.On(tx).SendAgainWithNote
+		if r.To != nil {
+			row, err = o.copyTo(ctx, tx, r)
+		} else {
+			row, err = o.Store.On(tx).SendCopy(ctx, r.Key, delivery.Copy{Note: r.Note})
 		}
-		if row, err = sendAgain(ctx, r.Key); err != nil {
+		if err != nil {
 			return err
 		}
 		_, err = writeAudit(ctx, tx, "send-again", row, r)

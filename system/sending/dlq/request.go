@@ -43,6 +43,8 @@ type Request struct {
 
 	// Note begins a second email with a line that asks its reader to ignore it if the first one arrived.
 	Note bool `json:"note"`
+	// To is a corrected address or number for a second email. An empty one is refused, and does not mean the old one.
+	To *string `json:"to,omitempty"`
 
 	// These go into the audit.
 	Actor string `json:"actor"`
