@@ -69,8 +69,11 @@ func TestAnExclusiveVariantRunsBesideTheJobsOfOtherServers(t *testing.T) {
 			}
 			var places []place
 			for _, s := range []Scenario{
-				{Name: "early", RunsEarly: true, Cost: 2}, {Name: "other"}, {Name: "alone", Alone: true},
-				{Name: "breaks", Exclusive: true, Expect: time.Second}, {Name: "breaks alone", Exclusive: true, Alone: true},
+				{Name: "early", RunsEarly: true, Cost: 2},
+				{Name: "other"},
+				{Name: "alone", Alone: true},
+				{Name: "breaks", Exclusive: true, Expect: time.Second},
+				{Name: "breaks alone", Exclusive: true, Alone: true},
 			} {
 				places = append(places, place{scenario: s})
 			}

@@ -18,7 +18,7 @@ func (s *shop) awaitMetrics(lines ...string) {
 		s.eventually("/metrics has "+line, func() bool {
 			resp, err := http.Get(s.url + "/metrics")
 			require.NoError(s.t, err)
-			defer resp.Body.Close()
+			defer func() { _ = resp.Body.Close() }()
 			text, err := io.ReadAll(resp.Body)
 			require.NoError(s.t, err)
 			return strings.Contains(string(text), "\n"+line)

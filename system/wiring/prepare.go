@@ -80,7 +80,11 @@ func createOwnSchema(ctx context.Context, pool *pgxpool.Pool, here place, plan m
 	if !ok {
 		return err
 	}
-	const insufficientPrivilege, uniqueViolation, duplicateSchema = "42501", "23505", "42P06"
+	const (
+		insufficientPrivilege = "42501"
+		uniqueViolation       = "23505"
+		duplicateSchema       = "42P06"
+	)
 	switch refusal.Code {
 	case insufficientPrivilege:
 		return fmt.Errorf("%w: role %s may not create a schema: as the database's owner, run CREATE SCHEMA %s AUTHORIZATION %[2]s",

@@ -70,8 +70,10 @@ func TestWhenJobsStart(t *testing.T) {
 		"but they leave it the cores once its servers are free": {
 			Capacity{Jobs: 9, Cores: 2},
 			[]Job{
-				{Rank: First, Servers: "light", Cores: 1, Takes: 4 * s}, {Rank: First, Servers: "light", Cores: 1, Takes: 2 * s},
-				{Rank: Ordinary, Exclusive: true, Cores: 1.5, Takes: 5 * s}, {Rank: Ordinary, Servers: "light", Cores: 1, Takes: 20 * s},
+				{Rank: First, Servers: "light", Cores: 1, Takes: 4 * s},
+				{Rank: First, Servers: "light", Cores: 1, Takes: 2 * s},
+				{Rank: Ordinary, Exclusive: true, Cores: 1.5, Takes: 5 * s},
+				{Rank: Ordinary, Servers: "light", Cores: 1, Takes: 20 * s},
 			},
 			[]int{0, 0, 4, 9},
 		},

@@ -10,9 +10,11 @@ ALTER TABLE notifications ADD COLUMN IF NOT EXISTS unchecked boolean NOT NULL DE
 -- Most attachments are compressed already. The files that are stored stay as they are.
 ALTER TABLE notification_attachments ALTER COLUMN content SET STORAGE EXTERNAL;
 
+-- A search reads the newest requests of a reference page by page. Those of one statement have the same time.
 -- CONCURRENTLY, so that running processes go on writing. An interrupted build leaves an invalid index.
 DROP INDEX CONCURRENTLY IF EXISTS notification_requests_reference;
-CREATE INDEX CONCURRENTLY notification_requests_reference ON notification_requests (reference) WHERE reference IS NOT NULL;
+CREATE INDEX CONCURRENTLY notification_requests_reference ON notification_requests (reference, created_at, dedupe_key)
+    WHERE reference IS NOT NULL;
 
 -- +goose Down
 ALTER TABLE notification_attachments ALTER COLUMN content SET STORAGE EXTENDED;
