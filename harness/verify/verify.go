@@ -5,7 +5,7 @@
 // add the check to [Checkers]. Add a history that fails it to golden_test.go. A run
 // uses the check if its scenario names it: see EveryEmail in harness/runner/scenario.go.
 //
-// Package verify knows only package evidence.
+// Package verify reads package evidence, and uses the fakes' types and decoders. It must not import system/.
 package verify
 
 // Verdict is the outcome of a run; a later one outweighs an earlier.

@@ -14,7 +14,7 @@
 // Only then are both sides closed.
 //
 // Package wire finds the steps of a foreign application and breaks one; this one breaks the statements
-// that it is told, and stalls connections. It has its sockets and its messages of Kafka from there.
+// that it is told, and stalls connections. Both take their sockets from package proxybase.
 //
 // It knows no TLS: to Postgres' clients it declines it, as a server without TLS does.
 // It must not import system/.
