@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -78,17 +80,19 @@ func TestTheReadmeQuotesThePublishedKills(t *testing.T) {
 		}
 		return number(s.Min) + " to " + number(s.Max)
 	}
-	readme := committed.Text(t, "README.md")
-	for _, phrase := range []string{
-		fmt.Sprintf("Each sender ran [%d campaign", byPolicy[""].Campaigns),
-		fmt.Sprintf("River sent %s duplicates", span(byPolicy[""].Duplicates)),
-		fmt.Sprintf("`at-least-once` sent %s.", span(byPolicy["at-least-once"].Duplicates)),
-		fmt.Sprintf("left %s undelivered", span(byPolicy["at-most-once"].Undelivered)),
-	} {
-		if !strings.Contains(readme, phrase) {
-			t.Errorf("the README.md that git has must say %q", phrase)
-		}
+	figures := []string{
+		strconv.Itoa(byPolicy[""].Campaigns),
+		span(byPolicy[""].Duplicates),
+		span(byPolicy["at-least-once"].Duplicates),
+		span(byPolicy["at-most-once"].Undelivered),
 	}
+	line := regexp.MustCompile(`(?m)^.*m06-notification-details\.md#a-campaign\).*$`).FindString(committed.Text(t, "README.md"))
+	require.NotEmpty(t, line, "README.md must link to the measured campaigns")
+	pattern := ""
+	for _, figure := range figures {
+		pattern += `\b` + regexp.QuoteMeta(figure) + `\b.*`
+	}
+	require.Regexp(t, pattern, line, "copy %q into README.md in this order, and git add it", figures)
 }
 
 func TestOptionalSectionsLeaveNoHoles(t *testing.T) {
