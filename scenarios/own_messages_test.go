@@ -43,14 +43,14 @@ func TestAScheduleWithoutOwnMessagesRunsAsInTheReleases(t *testing.T) {
 func TestWrongNotificationsAreRefused(t *testing.T) {
 	t.Parallel()
 	for text, fields := range map[string]string{
-		"notification 1: key is":      `"notifications": [{"to": "a@b.test"}]`,
-		"an earlier one has the key":  `"notifications": [{"key": "k", "to": "a@b.test"}, {"key": "k", "to": "c@b.test"}]`,
-		"step 1 must be":              `"notifications": [{"key": "k", "to": "a@b.test", "then": [{"do": "reopen"}]}]`,
-		"0 for an SMS":                `"notifications": [{"key": "k", "to": "+99910000001", "sms": true, "attachment": 5}]`,
-		"expires before":              `"notifications": [{"key": "k", "to": "a@b.test", "send_after": "2s", "expires": "1s"}]`,
-		`did you mean "send_after"`:   `"notifications": [{"key": "k", "to": "a@b.test", "sendafter": "2s"}]`,
-		"needs a phone":               `"customers": [{"id": "b", "no_email": true}]`,
-		"monolithd has no phone, rem": `"monolith": true, "customers": [{"id": "b", "reminder": "1s"}]`,
+		"notification 1: key is":     `"notifications": [{"to": "a@b.test"}]`,
+		"an earlier one has the key": `"notifications": [{"key": "k", "to": "a@b.test"}, {"key": "k", "to": "c@b.test"}]`,
+		"step 1 must be":             `"notifications": [{"key": "k", "to": "a@b.test", "then": [{"do": "reopen"}]}]`,
+		"0 for an SMS":               `"notifications": [{"key": "k", "to": "+99910000001", "sms": true, "attachment": 5}]`,
+		"expires before":             `"notifications": [{"key": "k", "to": "a@b.test", "send_after": "2s", "expires": "1s"}]`,
+		`did you mean "send_after"`:  `"notifications": [{"key": "k", "to": "a@b.test", "sendafter": "2s"}]`,
+		"needs a phone":              `"customers": [{"id": "b", "no_email": true}]`,
+		"monolithd has no SMS":       `"monolith": true, "customers": [{"id": "b", "phone": "+99910000001"}]`,
 	} {
 		_, err := runner.ParseSchedule("file", []byte(`{"variant": "at-most-once", `+fields+`}`))
 		require.ErrorContains(t, err, text)

@@ -240,7 +240,7 @@ func (f chaosFlags) validate() error {
 			return fmt.Errorf("--env %q is not NAME=value", e)
 		}
 	}
-	return runner.CheckTemplates(f.env, nil)
+	return runner.CheckTemplates(f.env, runner.Schedule{})
 }
 
 func chaos(ctx context.Context, binary string, f chaosFlags, out io.Writer) error {

@@ -21,6 +21,7 @@ func TestDocsShowTheExamplesThatRun(t *testing.T) {
 		{"docs/system/send-in-a-transaction.md", "pdo", "php", "examples/sql/php/refunds.php"},
 		{"docs/system/send-in-a-transaction.md", "jdbc", "java", "examples/sql/java/Refunds.java"},
 		{"docs/system/send-in-a-transaction.md", "database-sql", "go", "system/monolith/example_sql_test.go"},
+		{"docs/system/send-in-a-transaction.md", "shop-yaml", "yaml", "examples/monolith/shop/mailproof.yaml"},
 		{"docs/fakes/replace-mailpit.md", "pytest", "python", "examples/inbox/pytest/test_reset.py"},
 		{"docs/fakes/replace-mailpit.md", "playwright", "js", "examples/inbox/playwright/reset.spec.js"},
 	} {

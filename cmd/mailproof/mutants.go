@@ -219,12 +219,14 @@ func defectsAtOnce(cores int) int {
 func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutants.Mutant, out io.Writer) error {
 	p := planter{binary: binary, flags: f, out: out, results: make([]*mutantResult, len(chosen))}
 	var exclusive, others []int
+	var toRun []runner.Scenario
 	for i, m := range chosen {
 		if k, ok := p.finished(m); ok {
 			p.results[i] = &k
 			continue
 		}
 		s, err := scenarioOf(m)
+		toRun = append(toRun, s)
 		switch {
 		case err != nil:
 			return err
@@ -236,7 +238,7 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 	}
 	if len(exclusive)+len(others) > 0 {
 		var err error
-		if p.infra, err = startServers(ctx, f, false, out); err != nil {
+		if p.infra, err = startServers(ctx, f, scenarios.NeedPostgresOnly(toRun), out); err != nil {
 			return err
 		}
 	}

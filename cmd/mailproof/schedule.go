@@ -51,7 +51,7 @@ func runSchedule(cmd *cobra.Command, binary string, f searchFlags, servers strin
 	if err != nil {
 		return usage(err)
 	}
-	if err := cmp.Or(schedule.CheckMemory(), runner.CheckTemplates(f.env, schedule.Notifications)); err != nil {
+	if err := cmp.Or(schedule.CheckMemory(), runner.CheckTemplates(f.env, schedule)); err != nil {
 		return usage(fmt.Errorf("schedule %s: %w", f.schedule, err))
 	}
 	again := typed("--schedule", shellWord(f.schedule), "--overlay", f.overlay, "--env", f.env)

@@ -188,7 +188,7 @@ type Op struct {
 	// Client is the logical process that made it, "" if the caller does not
 	// say. A client has one operation open at a time.
 	Client string `json:"client,omitempty"`
-	// Name is confirm, cancel, reopen, replay, campaign, stop, ask, refusal, [OpNotify] or [OpUnsubscribe].
+	// Name is confirm, cancel, reopen, replay, campaign, stop, ask, refusal, [OpNotify], [OpReplace] or [OpUnsubscribe].
 	// ask reads the reported status. refusal is an invalid request, and is ok if the answer says what is wrong.
 	Name      string    `json:"name"`
 	Booking   string    `json:"booking"`
@@ -215,8 +215,10 @@ type Op struct {
 	// Terms are those of the message of Key, and Also the other messages of the same booking.
 	Terms Terms  `json:"terms,omitzero"`
 	Also  []Part `json:"also,omitempty"`
-	// Code is the HTTP status of an answer that refused a request about no booking; 0: there was none.
+	// Code is the HTTP status of an answer that refused a request about no booking, or 400 or 409 for one in SQL; 0: there was none.
 	Code int `json:"code,omitempty"`
+	// RolledBack is set if the call was answered, and its client then undid it on purpose. Its outcome is fail.
+	RolledBack bool `json:"rolled_back,omitempty"`
 }
 
 // BookingState is what an answer says about a booking.

@@ -3,6 +3,7 @@ package evidence
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -27,9 +28,14 @@ type Way string
 const (
 	ByHTTP  Way = "http"
 	ByKafka Way = "kafka"
+	// BySQL is a call of monolithd's SQL functions, in the caller's transaction.
+	BySQL Way = "sql"
 	// ByCommand is an operator's second sending of an email.
 	ByCommand Way = "command"
 )
+
+// IsAnswered reports a way on which an acknowledgement says that the mail service has stored the call.
+func (w Way) IsAnswered() bool { return w == ByHTTP || w == BySQL }
 
 // Part is one more message that an operation is about: the SMS of a booking that also gets an email.
 type Part struct {
@@ -43,6 +49,8 @@ type Part struct {
 const (
 	// OpNotify asks for one message.
 	OpNotify = "notify"
+	// OpReplace gives a message other values, or asks for it if its key is new.
+	OpReplace = "replace"
 	// OpUnsubscribe uses the link in the email of Key. It is about all marketing for Recipient.
 	OpUnsubscribe = "unsubscribe"
 	// OpCommand is a command or a request by hand. It is ok if its answer is the one that the manual gives, and
@@ -53,6 +61,11 @@ const (
 	// OpCancelFailed says that Postgres had rejected the cancellation of Key before Call, so the mail service had it.
 	OpCancelFailed = "cancel-failed"
 )
+
+// Replaces reports a committed [OpReplace] whose answer says that the message has its values.
+func (o *Op) Replaces() bool {
+	return o.Name == OpReplace && o.Outcome == OpOK && slices.Contains([]string{"requested", "replaced", "unchanged"}, o.Answer)
+}
 
 // ProducerOneBatch is the [TopicRecord.Producer] of a request and its cancellation that were written in one batch.
 const ProducerOneBatch = "one-batch"

@@ -96,7 +96,9 @@ func (c *Clients) Drive(ctx context.Context, start int64, bookings []Booking, en
 	for _, b := range bookings {
 		add(b.At, func(ctx context.Context, intended int64) { c.act(ctx, b, intended) })
 		if b.Reminder > 0 {
-			add(b.At, func(ctx context.Context, intended int64) { c.Notify(ctx, b.ReminderNotification(), b.ID, intended) })
+			reminder := b.ReminderNotification()
+			reminder.Kafka = reminder.Kafka && c.hasTopic()
+			add(b.At, func(ctx context.Context, intended int64) { c.Notify(ctx, reminder, b.ID, intended) })
 		}
 	}
 	for _, n := range others {

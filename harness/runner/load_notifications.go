@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,9 @@ type Notification struct {
 	SMS    bool `json:"sms,omitempty"`
 	Urgent bool `json:"urgent,omitempty"`
 	Kafka  bool `json:"kafka,omitempty"` // and not HTTP
+	// SQL calls monolithd's functions, and not HTTP. Transaction is that of the first request.
+	SQL bool `json:"sql,omitempty"`
+	Transaction
 	// SendAfter and Expires count from the first call; 0 means none. With Late, it expired before that.
 	SendAfter Duration `json:"send_after,omitzero"`
 	Expires   Duration `json:"expires,omitzero"`
@@ -34,7 +38,7 @@ type Notification struct {
 	// OneBatch writes its cancellation into the Kafka batch of its request.
 	OneBatch bool `json:"one_batch,omitempty"`
 	// Then is what the service does next: [Confirm] repeats the request, and [ConfirmElsewhere] does that
-	// by the other way. It may also [Cancel], [Ask], make a [Mistake], and have it sent again ([SendAgain]).
+	// by the other way. It may also [Cancel], [Ask], make a [Mistake], [Replace] it, and have it sent again ([SendAgain]).
 	Then []Step `json:"then,omitempty"`
 }
 
@@ -51,6 +55,7 @@ func (n Notification) String() string {
 		words string
 	}{
 		{n.Template != "", "with the template " + n.Template},
+		{n.Transaction != Transaction{}, n.inWords()},
 		{n.Urgent, "urgent"},
 		{n.SendAfter > 0, "due " + n.SendAfter.D().String() + " later"},
 		{n.Expires > 0, "valid for " + n.Expires.D().String()},
@@ -65,15 +70,37 @@ func (n Notification) String() string {
 	}
 	for _, s := range n.Then {
 		text += fmt.Sprintf(", %s after %.1f s", s.Do, s.After.D().Seconds())
+		if s.Transaction != (Transaction{}) {
+			text += " (" + s.inWords() + ")"
+		}
 	}
 	return text
 }
 
 func (n Notification) way() evidence.Way {
-	if n.Kafka {
+	switch {
+	case n.Kafka:
 		return evidence.ByKafka
+	case n.SQL:
+		return evidence.BySQL
 	}
 	return evidence.ByHTTP
+}
+
+// otherWay is HTTP, or else the system's second entrance.
+func (c *Clients) otherWay(way evidence.Way) evidence.Way {
+	switch {
+	case way != evidence.ByHTTP:
+		return evidence.ByHTTP
+	case c.hasTopic():
+		return evidence.ByKafka
+	}
+	return evidence.BySQL
+}
+
+func (c *Clients) hasTopic() bool {
+	_, ok := c.target.(Changer)
+	return ok
 }
 
 // mostAttachment fits into a record of Kafka, also in base64.
@@ -81,12 +108,12 @@ const mostAttachment = 512 << 10
 
 func (n Notification) problem() error {
 	switch i := slices.IndexFunc(n.Then, func(s Step) bool {
-		return s.Together || !slices.Contains([]Deed{Confirm, ConfirmElsewhere, Cancel, Ask, Mistake, SendAgain}, s.Do)
+		return s.Together || !slices.Contains([]Deed{Confirm, ConfirmElsewhere, Cancel, Ask, Mistake, SendAgain, Replace}, s.Do)
 	}); {
 	case n.Key == "" || n.To == "":
 		return fmt.Errorf("key is %q and to is %q, and both must be set", n.Key, n.To)
 	case i >= 0:
-		return fmt.Errorf("step %d must be confirm, confirm-elsewhere, cancel, cancel-and-send-again, ask or mistake, and not together", i+1)
+		return fmt.Errorf("step %d must be confirm, confirm-elsewhere, cancel, cancel-and-send-again, replace, ask or mistake, and not together", i+1)
 	case slices.ContainsFunc(n.Then, func(s Step) bool { return s.Generation != 0 }):
 		return errors.New("a step has a generation, which only a booking has")
 	case n.OneBatch && (!n.Kafka || n.Attachment > 0 || slices.ContainsFunc(n.Then, func(s Step) bool { return s.Do == ConfirmElsewhere })):
@@ -98,13 +125,17 @@ func (n Notification) problem() error {
 	case (n.Kafka || n.Overtaken || n.Late || n.Expires > 0) && slices.ContainsFunc(n.Then, func(s Step) bool { return s.Do == Mistake }):
 		return errors.New("a mistake has one right answer only after a request by HTTP that does not expire and was not overtaken")
 	}
-	return n.messageProblem()
+	return cmp.Or(n.messageProblem(), n.transactionsProblem())
 }
 
-// notifier is a target that other services can ask for messages, and whose customers can have SMS.
-type notifier interface {
+// requester is a target that other services can ask for messages.
+type requester interface {
 	Notify(ctx context.Context, o *evidence.Op, n targets.Notification)
 	NotifyWrongly(ctx context.Context, o *evidence.Op, n targets.Notification)
+}
+
+// notifier is a target that has unsubscribe links, and whose customers can have SMS.
+type notifier interface {
 	UseLink(ctx context.Context, o *evidence.Op, uri string, click bool)
 	BySMS(booking, phone string, noEmail bool)
 	AddSMS(o *evidence.Op)
@@ -129,7 +160,7 @@ func (n Notification) Request(booking string) targets.Notification {
 // Notify makes the calls of one notification, until one has no answer. booking is "" unless it is a reminder.
 func (c *Clients) Notify(ctx context.Context, n Notification, booking string, intended int64) {
 	asked := n.Request(booking)
-	steps := append([]Step{{Do: Confirm}}, n.Then...)
+	steps := append([]Step{{Do: Confirm, Transaction: n.Transaction}}, n.Then...)
 	if n.Overtaken {
 		steps = slices.Insert(steps, 0, Step{Do: Cancel})
 	}
@@ -140,7 +171,14 @@ func (c *Clients) Notify(ctx context.Context, n Notification, booking string, in
 		if !sleep.For(ctx, s.After.D()) {
 			return
 		}
-		if c.notifyStep(ctx, asked, s.Do, intended) != nil && s.Do != Mistake {
+		asked.Transaction = targets.Transaction{Open: s.Open.D(), Rollback: s.Rollback}
+		var err error
+		if s.Do == Replace {
+			asked, err = c.replace(ctx, asked, s.Replacement)
+		} else {
+			err = c.notifyStep(ctx, asked, s.Do, intended)
+		}
+		if err != nil && s.Do != Mistake && !s.Rollback {
 			return
 		}
 		intended = 0
@@ -148,18 +186,23 @@ func (c *Clients) Notify(ctx context.Context, n Notification, booking string, in
 }
 
 func (c *Clients) notifyStep(ctx context.Context, n targets.Notification, do Deed, intended int64) error {
-	target := c.target.(notifier)
+	target := c.target.(requester)
 	o := evidence.Op{Name: evidence.OpNotify, Key: n.DedupeKey(), Recipient: n.To, Terms: n.Terms, Intended: intended}
-	caller, call := c.Client, target.Notify
+	caller := c.clientFor(n.Transaction)
+	call := target.Notify
 	switch do {
 	case Cancel:
 		o.Name = string(Cancel)
 	case Ask:
-		o.Name, o.Terms.Way = string(Ask), evidence.ByHTTP
+		o.Name = string(Ask)
+		if o.Terms.Way == evidence.ByKafka {
+			o.Terms.Way = evidence.ByHTTP
+		}
 	case Mistake:
 		o.Name, caller.Calls, call = "refusal", 1, target.NotifyWrongly
+		o.Terms.Way = evidence.ByHTTP
 	case ConfirmElsewhere:
-		o.Terms.Way = Notification{Kafka: n.Terms.Way != evidence.ByKafka}.way()
+		o.Terms.Way = c.otherWay(n.Terms.Way)
 	case SendAgain:
 		n.Terms.Way = evidence.ByHTTP
 		awaitKnown(ctx, target, n)
@@ -172,7 +215,7 @@ func (c *Clients) notifyStep(ctx context.Context, n targets.Notification, do Dee
 }
 
 // awaitKnown waits until the mail service has read the request, at most for [whenBound].
-func awaitKnown(ctx context.Context, target notifier, n targets.Notification) {
+func awaitKnown(ctx context.Context, target requester, n targets.Notification) {
 	ctx, cancel := context.WithTimeout(ctx, whenBound)
 	defer cancel()
 	for o := (evidence.Op{Name: string(Ask)}); o.Outcome != evidence.OpOK && sleep.For(ctx, RetryPause); {
@@ -187,7 +230,7 @@ func (b Booking) ReminderNotification() Notification {
 	return n
 }
 
-// wantsOwnMessages reports a plan that needs a [notifier].
+// wantsOwnMessages reports a plan that needs a [requester].
 func (p Plan) wantsOwnMessages() bool {
 	return len(p.Notifications) > 0 || slices.ContainsFunc(p.DuringFaults, func(b Booking) bool { return b.Phone != "" || b.Reminder > 0 })
 }
@@ -197,14 +240,18 @@ func (p Plan) announce(t targets.Target) error {
 	if !p.wantsOwnMessages() {
 		return nil
 	}
-	target, ok := t.(notifier)
-	if !ok {
+	if _, ok := t.(requester); !ok {
 		return fmt.Errorf("%s sends only the emails of bookings", t.Name())
 	}
 	for _, b := range p.DuringFaults {
-		if b.Phone != "" {
-			target.BySMS(b.ID, b.Phone, b.NoEmail)
+		if b.Phone == "" {
+			continue
 		}
+		target, ok := t.(notifier)
+		if !ok {
+			return fmt.Errorf("%s sends no SMS", t.Name())
+		}
+		target.BySMS(b.ID, b.Phone, b.NoEmail)
 	}
 	return nil
 }

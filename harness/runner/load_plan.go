@@ -71,6 +71,9 @@ type Step struct {
 	// Generation is the generation of the booking that the request names. An old one makes it a request that was
 	// delayed on its way. 0 means the latest that the customer has seen.
 	Generation int `json:"generation,omitempty"`
+	// Only the step of a [Notification] has these.
+	Transaction
+	Replacement
 }
 
 // Deed is the kind of a [Step].

@@ -294,6 +294,9 @@ func (s Schedule) stepsProblem() error {
 			if deeds := []Deed{Confirm, Cancel, Reopen, Ask, ConfirmAgain, CancelAgain, ConfirmElsewhere}; !slices.Contains(deeds, step.Do) {
 				return fmt.Errorf("customer %q: no step is called %q; there are %v", b.ID, step.Do, deeds)
 			}
+			if step.Transaction != (Transaction{}) || step.Replacement.isSet() {
+				return fmt.Errorf("customer %q: open, rollback, send_after and data are for the steps of a notification", b.ID)
+			}
 			if s.Monolith && step.Generation > 0 {
 				return fmt.Errorf("customer %q: monolithd has no field generation", b.ID)
 			}

@@ -55,6 +55,7 @@ func (s Schedule) checks() []string {
 	addIf(s.asksProvider(), ReportsAreRecorded)
 	addIf(s.needsOwnTemplates(), "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
 	addIf(s.needsOwnTemplates(), "cancel-beats-schedule")
+	addIf(s.usesSQL(), "transactions-are-kept", "commit-is-prompt")
 	addIf(s.hasExpiringNotification(), "expiry-is-honoured")
 	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", FaultsMeetFlood, UntouchedStayFast, TicketsGoFirst)
 	// An open-ended load may end before the first customer whose cancellation overtakes.
@@ -68,7 +69,7 @@ func (s Schedule) checks() []string {
 	promisesOneCopy := s.Variant == AtMostOnce().Name() || readerHasTime
 	addIf(s.readsPostfixLog() && promisesOneCopy && s.deliversEverything(), ExactlyOnce)
 	if s.p95Limit() > TicketP95Limit { // these checks would overrule it
-		ofFiveSeconds := []string{"on-time", "untouched-on-time", UntouchedStayFast, OthersStayFast}
+		ofFiveSeconds := []string{"on-time", "untouched-on-time", "commit-is-prompt", UntouchedStayFast, OthersStayFast}
 		all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(ofFiveSeconds, name) })
 	}
 	return all
@@ -83,10 +84,12 @@ func (s Schedule) p95Limit() time.Duration {
 }
 
 // deliversEverything reports that the schedule has only tickets, marketing, kills, lost replies and aimed faults, and all attempts.
+// On monolithd it may also have reminders, and notifications that do not expire.
 // Anything else can make an email DEAD or EXPIRED, which the other checks judge.
 func (s Schedule) deliversEverything() bool {
 	mayStopEmails := func(f Scheduled) bool {
 		return !f.AtTicket && f.Name != FaultReplyLost && !slices.Contains(FloodKills(), f.Name)
 	}
-	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !s.HasOwnMessages() && !s.hasFewAttempts()
+	mayLoseOwn := s.HasOwnMessages() && (!s.Monolith || s.hasExpiringNotification())
+	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !mayLoseOwn && !s.hasFewAttempts()
 }

@@ -1,7 +1,7 @@
 package runner
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -17,16 +17,29 @@ const notifications = 30
 // DrawOwnMessages adds what is not the email of a booking: one customer in six gets an SMS, one in twelve a
 // reminder, and other services ask for messages. It changes no customer's steps.
 func (s *Schedule) DrawOwnMessages(r *rand.Rand) {
-	lasts := time.Second
 	for i := range s.Customers {
-		b := &s.Customers[i]
-		lasts = max(lasts, b.At.D())
-		if r.IntN(6) == 0 {
+		if b := &s.Customers[i]; r.IntN(6) == 0 {
 			b.Phone, b.NoEmail = PhoneNumber(1, i), r.IntN(4) == 0
 		}
 	}
-	// Nothing is due long after the last customer, so the schedule takes no longer.
-	delay := func(from Duration) Duration {
+	delay := s.drawReminders(r)
+	s.drawNotifications(func(i int, at Duration) Notification { return drawNotification(r, i, at, delay(at)) })
+}
+
+// lastBooking is when the last customer comes, after a second at the earliest.
+func (s *Schedule) lastBooking() time.Duration {
+	last := time.Second
+	for _, b := range s.Customers {
+		last = max(last, b.At.D())
+	}
+	return last
+}
+
+// drawReminders returns the function that has drawn their delays. Nothing is due long after the last customer, so the
+// schedule takes no longer.
+func (s *Schedule) drawReminders(r *rand.Rand) (delay func(from Duration) Duration) {
+	lasts := s.lastBooking()
+	delay = func(from Duration) Duration {
 		most := min(4*time.Second, max(time.Second, lasts-from.D()))
 		return Duration(most/2 + time.Duration(r.Int64N(int64(most/2))).Round(time.Millisecond))
 	}
@@ -35,10 +48,16 @@ func (s *Schedule) DrawOwnMessages(r *rand.Rand) {
 			b.Reminder = delay(b.At)
 		}
 	}
+	return delay
+}
+
+// drawNotifications spreads them over the time in which customers come.
+func (s *Schedule) drawNotifications(draw func(i int, at Duration) Notification) {
+	lasts := s.lastBooking()
 	s.Notifications = make([]Notification, notifications)
 	for i := range s.Notifications {
 		at := Duration((time.Duration(i) * lasts / notifications).Round(time.Millisecond))
-		s.Notifications[i] = drawNotification(r, i, at, delay(at))
+		s.Notifications[i] = draw(i, at)
 	}
 	s.nameRequestsAfterBookings()
 }
@@ -117,17 +136,17 @@ func (s Schedule) WithoutOwnMessages() Schedule {
 func (s Schedule) NeedsSMS() bool { return s.Needs(faults.NeedsSMS) }
 
 func (s Schedule) ownMessagesProblem() error {
-	if s.Monolith && s.HasOwnMessages() {
-		return errors.New("a schedule of monolithd has no phone, reminder or notifications")
-	}
 	for _, b := range s.Customers {
+		if s.Monolith && b.Phone != "" {
+			return fmt.Errorf("customer %s has a phone, and a schedule of monolithd has no SMS", b.ID)
+		}
 		if b.NoEmail && b.Phone == "" {
 			return fmt.Errorf("customer %s has no_email, and so needs a phone", b.ID)
 		}
 	}
 	keys := map[string]bool{}
 	for i, n := range s.Notifications {
-		if err := n.problem(); err != nil {
+		if err := cmp.Or(s.targetProblem(n), n.problem()); err != nil {
 			return fmt.Errorf("notification %d: %w", i+1, err)
 		}
 		if keys[n.Key] {
@@ -146,7 +165,7 @@ func (s Schedule) withOwnMessages(scenario *Scenario) {
 	if !system.OwnTemplates {
 		return
 	}
-	if slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return verify.MayHideKafka(scheduledKind(f.Name).Harm) }) {
+	if !s.Monolith && slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return verify.MayHideKafka(scheduledKind(f.Name).Harm) }) {
 		scenario.relayWait = verify.RelayWait
 		scenario.Expect += verify.RelayWait
 	}

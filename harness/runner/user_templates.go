@@ -50,21 +50,25 @@ func (l *InfraLauncher) fallbackLocale(system System) string {
 }
 
 // CheckTemplates refuses a folder of --env that cannot be read, or that lacks the template of a notification.
-func CheckTemplates(env []string, notifications []Notification) error {
+func CheckTemplates(env []string, s Schedule) error {
 	l := newLauncher(InfraConfig{Env: env})
 	if err := l.takeTemplates(); err != nil {
 		return err
 	}
-	for i, n := range notifications {
+	variable := notifydTemplates
+	if s.Monolith {
+		variable = monolithdTemplates
+	}
+	for i, n := range s.Notifications {
 		name := n.Template
 		if n.SMS {
 			name = evidence.SMSTemplate(name)
 		}
-		known := l.templates[notifydTemplates]
+		known := l.templates[variable]
 		switch {
 		case n.Template == "" || known.Has(name):
 		case len(known.Names) == 0:
-			return fmt.Errorf("notification %d: the template %s is in no folder of yours; name its folder with --env %s=FOLDER", i+1, name, notifydTemplates)
+			return fmt.Errorf("notification %d: the template %s is in no folder of yours; name its folder with --env %s=FOLDER", i+1, name, variable)
 		default:
 			return fmt.Errorf("notification %d: your folder has no template %s; it has %s", i+1, name, strings.Join(known.Names, ", "))
 		}

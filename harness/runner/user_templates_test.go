@@ -32,11 +32,11 @@ func TestOnlyTheUsersFolderSaysWhichTemplatesAreTheirs(t *testing.T) {
 	saved, err := json.Marshal(s)
 	require.NoError(t, err)
 	require.Contains(t, string(saved), `"template":"refund","locale":"de","data":{"shop":{"late":true},"total":19.90}`)
-	require.NoError(t, CheckTemplates(env, s.Notifications))
-	require.ErrorContains(t, CheckTemplates(nil, s.Notifications), "--env NOTIFYD_TEMPLATES=FOLDER")
-	require.ErrorContains(t, CheckTemplates([]string{"MONOLITHD_TEMPLATES=" + folder + "/none"}, nil), "--env MONOLITHD_TEMPLATES")
+	require.NoError(t, CheckTemplates(env, s))
+	require.ErrorContains(t, CheckTemplates(nil, s), "--env NOTIFYD_TEMPLATES=FOLDER")
+	require.ErrorContains(t, CheckTemplates([]string{"MONOLITHD_TEMPLATES=" + folder + "/none"}, Schedule{}), "--env MONOLITHD_TEMPLATES")
 	s.Notifications[0].SMS = true
-	require.ErrorContains(t, CheckTemplates(env, s.Notifications), "your folder has no template refund (SMS); it has refund")
+	require.ErrorContains(t, CheckTemplates(env, s), "your folder has no template refund (SMS); it has refund")
 	_, err = notification(`"data":{"total":1}`)
 	require.ErrorContains(t, err, "need a template")
 }

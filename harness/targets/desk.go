@@ -24,10 +24,15 @@ type Desk struct {
 }
 
 // Desk returns the desk of the pipeline.
-func (p *Pipeline) Desk() Desk { return Desk{p, "notifyd", "tickets@example.test", notifyDB} }
+func (p *Pipeline) Desk() Desk {
+	if p.monolith {
+		return Desk{p, "monolithd", "orders@example.test", monolithDB}
+	}
+	return Desk{p, "notifyd", "tickets@example.test", notifyDB}
+}
 
 // Desk returns the desk of monolithd.
-func (m *Monolith) Desk() Desk { return Desk{m.p, "monolithd", "orders@example.test", monolithDB} }
+func (m *Monolith) Desk() Desk { return m.p.Desk() }
 
 // Bookings returns the desk of the pipeline's booking service.
 func (d Desk) Bookings() Desk { return Desk{d.p, "bookingd", d.from, bookingDB} }

@@ -34,7 +34,6 @@ func (p *program) variable(name string) string {
 // Remind asks notifyd or monolithd over HTTP for the reminder of a booking, and writes the answer into o.
 func (d Desk) Remind(ctx context.Context, o *evidence.Op, n Notification) {
 	o.Email = d.p.notification(n)
-	o.Email.Headers["From"] = d.from
 	o.Terms.Reminds = d.p.Key(n.Booking, 1)
 	d.p.call(ctx, o, http.MethodPost, d.p.nextOf(d.Service, (*program).addr), "/notifications", n.request())
 }

@@ -40,7 +40,7 @@ func (p *Pipeline) notification(n Notification) *evidence.Email {
 		return smsOf(CodeTemplate, name+": "+yours, name, code)
 	}
 	smtp := p.cfg.ResendURL == ""
-	m := envelope("tickets@example.test", smtp, "", subject)
+	m := envelope(p.Desk().from, smtp, "", subject)
 	m.Template = CodeTemplate
 	m.Values = []string{name, code}
 	m.Text, m.HTML = w.greeting(name)+"\n\n"+yours+"\n", []string{"lang=en", w.greeting(name), yours}

@@ -5,12 +5,16 @@ import (
 	"errors"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/harness/evidence"
 )
 
 // Monolith is monolithd as a [Target]: one program and one Postgres, without brokers.
-type Monolith struct{ p *Pipeline } // which has no topic
+type Monolith struct {
+	p    *Pipeline // which has no topic
+	shop *pgxpool.Pool
+}
 
 var _ Target = (*Monolith)(nil)
 
@@ -54,7 +58,11 @@ func StartMonolith(ctx context.Context, cfg PipelineConfig) (*Monolith, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Monolith{p}, nil
+	shop, err := p.openShop(ctx)
+	if err != nil {
+		return nil, errors.Join(err, p.Stop(context.WithoutCancel(ctx)))
+	}
+	return &Monolith{p, shop}, nil
 }
 
 func (p *Pipeline) monolithdEnv() map[string]string {
@@ -176,4 +184,7 @@ func (m *Monolith) Final(ctx context.Context) (f evidence.Final, err error) {
 }
 
 // Stop ends the processes and drops the database. Safe to call twice.
-func (m *Monolith) Stop(ctx context.Context) error { return m.p.Stop(ctx) }
+func (m *Monolith) Stop(ctx context.Context) error {
+	m.shop.Close()
+	return m.p.Stop(ctx)
+}

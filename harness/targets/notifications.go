@@ -30,6 +30,10 @@ type Notification struct {
 	Attachment int
 	// OneBatch writes its cancellation, or that of its booking, into the Kafka batch of its request.
 	OneBatch bool
+	// Version counts its replacements.
+	Version int
+	// Transaction is that of its next call in SQL.
+	Transaction Transaction
 	UserMessage
 }
 
@@ -58,10 +62,10 @@ func (c PipelineConfig) hasTemplates() bool { return c.OwnTemplates || len(c.Use
 
 func (c PipelineConfig) templateDir() string { return filepath.Join(c.LogDir, "templates") }
 
-// fields are what the template shows. They differ from key to key.
+// fields are what the template shows. They differ from key to key, and the code from version to version.
 func (n Notification) fields() (name, code, locale string) {
 	texts := append(UnusualTexts()[2:], "Zoë Nguyễn", "Ann O'Neil, Jr. &lt;3")
-	return texts[drawOf(n.Key, "name")%len(texts)], fmt.Sprintf("%07d", drawOf(n.Key, "code")%1e7), locales()[drawOf(n.Key, "locale")%len(locales())]
+	return texts[drawOf(n.Key, "name")%len(texts)], fmt.Sprintf("%07d", (drawOf(n.Key, "code")+n.Version)%1e7), locales()[drawOf(n.Key, "locale")%len(locales())]
 }
 
 // file has every value of a byte, line ends and dots among them.
@@ -213,7 +217,7 @@ func (p *Pipeline) callMailService(ctx context.Context, o *evidence.Op, method, 
 
 // nextMailService returns an address of the next process that has one, "" if none has.
 func (p *Pipeline) nextMailService(addrOf func(*program) string) string {
-	return p.nextOf("notifyd", addrOf)
+	return p.nextOf(p.Desk().Service, addrOf)
 }
 
 func (p *Pipeline) nextOf(service string, addrOf func(*program) string) string {

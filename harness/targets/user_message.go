@@ -29,7 +29,7 @@ type Attachment struct {
 
 // userMessage returns what is known of a message without its wording.
 func (p *Pipeline) userMessage(n Notification) *evidence.Email {
-	m := envelope("tickets@example.test", p.cfg.ResendURL == "", "", "")
+	m := envelope(p.Desk().from, p.cfg.ResendURL == "", "", "")
 	m.Template = n.Template
 	if n.Terms.SMS {
 		m = *smsOf(n.Template, "")

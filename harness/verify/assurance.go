@@ -46,7 +46,7 @@ func checkTraffic(e *Evidence, invalid harnessFinding) {
 			okays[o.Name] = 0
 			kinds = append(kinds, o.Name)
 		}
-		if o.Outcome == evidence.OpOK || o.Refused() {
+		if o.Outcome == evidence.OpOK || o.Refused() || o.RolledBack {
 			okays[o.Name]++
 		}
 		if o.Campaign == nil && o.Name != refusal && o.Name != evidence.OpCommand { // these are not arrivals of the schedule

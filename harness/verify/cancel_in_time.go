@@ -147,9 +147,9 @@ func checkUnstored(e *Evidence, m *Mail, r *report) {
 }
 
 // heldInMemory returns the span in which a rebalance can have taken a cancellation from the consumer that had read it.
-// It is zero for one that came by HTTP.
+// It is zero for one that came by HTTP or SQL.
 func (e *Evidence) heldInMemory(m *Mail, claim *Transition) evidence.Span {
-	if cancel := m.cancelAcknowledged(); cancel != nil && cancel.Terms.Way == evidence.ByHTTP {
+	if cancel := m.cancelAcknowledged(); cancel != nil && cancel.Terms.Way.IsAnswered() {
 		return evidence.Span{}
 	}
 	return between(e.Lifetime(m.Key).From, claim.At)
@@ -161,7 +161,7 @@ func (e *Evidence) unstoredReceipt(m *Mail) (since int64, how string) {
 		return e.Start, "its cancellation was in the Kafka batch of its request"
 	}
 	if first := slices.IndexFunc(m.Ops, asks); first >= 0 && slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool {
-		return o.Name == "cancel" && o.Outcome == evidence.OpOK && o.Terms.Way == evidence.ByHTTP && o.Return < m.Ops[first].Call
+		return o.Name == "cancel" && o.Outcome == evidence.OpOK && o.Terms.Way.IsAnswered() && o.Return < m.Ops[first].Call
 	}) {
 		return e.Start, "the mail service had acknowledged its cancellation before it was asked for"
 	}

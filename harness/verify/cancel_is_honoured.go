@@ -86,7 +86,7 @@ func checkLateClaims(e *Evidence, m *Mail, r *report) {
 	if cancel == nil || len(m.Transitions) == 0 {
 		return
 	}
-	if cancel.Terms.Way == evidence.ByHTTP {
+	if cancel.Terms.Way.IsAnswered() {
 		checkClaimsAfter(m, cancel, r)
 		return
 	}

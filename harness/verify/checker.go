@@ -32,7 +32,7 @@ func Checkers() []Checker {
 		nothingLost, enoughDelivered, campaignDelivered, duplicatesExplained, noNeedlessSend, noUnrequestedEmail,
 		sentIsTrue, rowIsTrue, failuresHaveACause, unknownJustified, deadJustified, quiesced,
 		retryDiscipline, onTime, throttleIsHonoured, singleFlight, dotWithinLease, terminalIsFinal, legalTransitions, cancelWasAsked, cancelIsHonoured, stopIsHonoured, expiryIsHonoured, oneRowPerKey,
-		cancelIsPrompt, cancelBeatsSchedule,
+		cancelIsPrompt, cancelBeatsSchedule, transactionsAreKept, commitIsPrompt,
 		delayIsHonoured, unsubscribeIsHonoured, urgentGoesFirst, channelsAreIndependent, untouchedOnTime,
 		backupTakesOver, backupHasAReason, delayIsBounded, statedRateIsKept,
 		keyDiscipline, contentAndRecipient, providerIDIsOwn,

@@ -35,7 +35,7 @@ func checkDeath(e *Evidence, m *Mail, r *report) {
 			return
 		}
 	}
-	if noAddress(m) {
+	if noAddress(m) || isRefusedAfterCommit(e, m) { // content-and-recipient reports the latter
 		return
 	}
 	if made, limit := m.Rows[0].Attempts, e.limit(m); made < limit {

@@ -113,7 +113,7 @@ func (e *Evidence) addOps() []*evidence.Op {
 	all := make([]*evidence.Op, 0, len(e.Ops))
 	add := func(m *Mail, o *evidence.Op) {
 		m.Ops = append(m.Ops, o)
-		m.take(o.Terms)
+		m.take(o)
 		all = append(all, o)
 	}
 	for i := range e.Ops {
@@ -362,9 +362,12 @@ func (m *Mail) MayBeCancelled() bool {
 	})
 }
 
-// request is the operation that the email is due to: the first acknowledged
+// request is the operation that the email is due to: its last replacement, else the first acknowledged
 // one, else the first.
 func (m *Mail) request() *evidence.Op {
+	if o := replacement(m); o != nil {
+		return o
+	}
 	var first *evidence.Op
 	for _, o := range m.Ops {
 		if !asks(o) {

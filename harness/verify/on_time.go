@@ -111,7 +111,7 @@ func (e *Evidence) ticketTime(m *Mail) (w wait, ok bool) {
 	if copies := m.Copies(); selective && len(copies) > 0 {
 		at = copies[0].DotAt
 	}
-	due := o.Return
+	due := max(o.Return, unlockedAt(m, at))
 	if !m.SendAfter.IsZero() {
 		due = max(due, e.Monotonic(m.SendAfter)+int64(e.releaseDelay(m)))
 	}

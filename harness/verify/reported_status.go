@@ -85,7 +85,7 @@ func (m *Mail) arrived() bool {
 // final, so they must still be true at the end.
 func checkAnswers(all sendings, r *report) {
 	for _, o := range all[0].Ops {
-		if o.Answer == "" {
+		if o.Answer == "" || o.Name == evidence.OpReplace { // transactions-are-kept has those
 			continue
 		}
 		r.looked(1)

@@ -10,9 +10,11 @@ import (
 // An SMS, a reminder and the message of another service are each a [Mail] like a ticket, so every
 // check reads them. This file has what differs.
 
-// take keeps the terms of the first request: a repeat has the same.
-func (m *Mail) take(t evidence.Terms) {
-	if m.terms == (evidence.Terms{}) && m.Campaign == "" {
+// take keeps the terms of the first request, or of the last replacement: a repeat has the same.
+func (m *Mail) take(o *evidence.Op) {
+	t := o.Terms
+	isFirst := m.terms == (evidence.Terms{}) && m.Campaign == ""
+	if isFirst || o.Replaces() {
 		m.terms, m.SendAfter, m.ExpiresAt = t, t.SendAfter, t.ExpiresAt
 	}
 }

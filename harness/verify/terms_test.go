@@ -1,6 +1,7 @@
 package verify_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -107,7 +108,7 @@ func goldensOfTerms() []golden {
 	beside := func(f func(w *world)) func(w *world) {
 		return func(w *world) { w.mail("b1").delivered(); f(w) }
 	}
-	return []golden{
+	return slices.Concat(goldensOfTransactions(), []golden{
 		{invariant: "delay-is-honoured", name: "sent at once", mode: hold, text: "before its send_after", build: beside(func(w *world) {
 			w.asked("n1", evidence.Terms{SendAfter: w.wall().Add(time.Second)}).claimed(worker).try().sent()
 		})},
@@ -173,7 +174,7 @@ func goldensOfTerms() []golden {
 			o := w.asked("n1", evidence.Terms{}).claimed(worker).try().sent().op(evidence.OpNotify, evidence.OpFail)
 			o.Booking, o.Code = "", 409
 		})},
-	}
+	})
 }
 
 func TestGoodHistoriesWithOtherMessagesPass(t *testing.T) {

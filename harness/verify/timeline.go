@@ -88,6 +88,9 @@ func (e *Evidence) opLines(m *Mail) []timelineEntry {
 		if o.Saw != nil {
 			text += ", " + stateInWords(o.Saw)
 		}
+		if isSQL(o) && o.Answer != "" {
+			text += ", " + o.Answer
+		}
 		if o.Err != "" {
 			text += " (" + o.Err + ")"
 		}

@@ -26,6 +26,9 @@ var legalTransitions = rule{
 					continue
 				}
 				r.looked(1)
+				if tr.From == stSending && tr.To == stPending && isRefusedAfterCommit(e, m) {
+					continue // content-and-recipient reports it
+				}
 				if e.isEarlyAbsence(tr) {
 					if why := e.whyNotAbsent(m, tr); why != "" {
 						r.breach(m.Key, "%s → %s needs a proof that the email is absent, but %s (commit %d)", tr.From, tr.To, why, tr.Order)

@@ -32,7 +32,7 @@ var urgentGoesFirst = rule{
 				met[m.terms.Way] = append(met[m.terms.Way], o)
 			}
 		})
-		for _, way := range []evidence.Way{evidence.ByHTTP, evidence.ByKafka} {
+		for _, way := range []evidence.Way{evidence.ByHTTP, evidence.ByKafka, evidence.BySQL} {
 			if all := met[way]; len(all) >= leastUrgent && !slices.ContainsFunc(all, overtaking.passed) {
 				r.slowed(e, between(all[0].until-int64(all[0].lasted), all[0].until), all[0].key, "none of the %d urgent emails by %s that met a backlog overtook it: this one waited %s, and %d of the %d that waited before it were claimed first",
 					len(all), way, all[0].lasted.Round(time.Millisecond), all[0].first, all[0].backlog)

@@ -83,6 +83,9 @@ func (e *Evidence) templateRefusal(m *Mail) string {
 	if request == nil || !e.hasUserTemplate(request) {
 		return ""
 	}
+	if isRefusedAfterCommit(e, m) {
+		return "refused after its commit: " + m.Rows[0].LastError
+	}
 	wasAccepted := len(m.Attempts) > 0 || slices.ContainsFunc(m.Ops, isAcceptedOverHTTP)
 	if request.Name != evidence.OpNotify || request.Terms.Way == evidence.ByCommand || wasAccepted {
 		return ""
@@ -94,6 +97,13 @@ func (e *Evidence) templateRefusal(m *Mail) string {
 		return "parked; the alert event-parked in notifyd's log says why"
 	}
 	return ""
+}
+
+// isRefusedAfterCommit reports a request in SQL for the user's template that became DEAD without an attempt. monolithd
+// checks such a request only when it claims it, and gives each claim back until then.
+func isRefusedAfterCommit(e *Evidence, m *Mail) bool {
+	request := m.request()
+	return request != nil && isSQL(request) && e.hasUserTemplate(request) && m.State() == dead && m.Rows[0].Attempts == 0 && len(m.Attempts) == 0
 }
 
 func isAcceptedOverHTTP(o *evidence.Op) bool {

@@ -9,10 +9,11 @@ import (
 	"mailproof/harness/runner"
 )
 
-// The streams of a search's seed that decide on the log reader and on monolithd.
+// The streams of a search's seed that decide on the log reader, on monolithd and on the emails of its shop.
 const (
 	logReaderStream = 0x6c6f67
 	monolithStream  = 0x6d6f6e6f
+	shopStream      = 0x73686f70
 )
 
 // interruptingSends has the sets of [groups] that interrupt sends in like ways. In each set, one group has the log

@@ -2,6 +2,7 @@ package search
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
@@ -13,6 +14,17 @@ var onMonolith = [][]faults.Group{
 	{faults.GroupKills},
 	{faults.GroupReplies, faults.GroupOutages, faults.GroupLimits, faults.GroupFailover},
 	{faults.GroupStalls, faults.GroupAnswers, faults.GroupInTurn},
+}
+
+// withShopEmails has the groups in which a shop uses monolithd for its own emails too: those that interrupt sends, and
+// one in which Postgres's answers are lost.
+var withShopEmails = []faults.Group{faults.GroupKills, faults.GroupReplies, faults.GroupAnswers}
+
+// drawShopEmails adds them to the schedule of such a group.
+func (p *Plan) drawShopEmails(s *runner.Schedule) {
+	if p.Monolith && p.drawn < len(groups) && slices.Contains(withShopEmails, groups[p.index()].faults) {
+		s.DrawShopEmails(rand.New(rand.NewPCG(p.Seed, shopStream)))
+	}
 }
 
 // monolithGroups draws the schedules that a search of the pipeline's groups runs on monolithd. The first nested group is

@@ -77,3 +77,21 @@ func TestAFailureOnMonolithdIsShrunkAndSavedForMonolithd(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, story, "on monolithd")
 }
+
+func TestEverySeedDrawsAShopsEmailsOnMonolithdAndSomeWithTheLogReader(t *testing.T) {
+	t.Parallel()
+	withReader := 0
+	for seed := range uint64(10) {
+		shops := slices.DeleteFunc(monolithGroups(seed), func(s runner.Schedule) bool { return len(s.Notifications) == 0 })
+		require.NotEmpty(t, shops, "seed %d", seed)
+		for _, s := range shops {
+			scenario, err := s.Scenario("shop")
+			require.NoError(t, err)
+			require.Contains(t, scenario.Checks, "transactions-are-kept")
+			if s.Reconcile == runner.ByPostfixLog {
+				withReader++
+			}
+		}
+	}
+	require.NotZero(t, withReader)
+}

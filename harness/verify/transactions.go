@@ -1,0 +1,133 @@
+package verify
+
+import (
+	"slices"
+	"time"
+
+	"mailproof/harness/evidence"
+)
+
+// This file has what is checked of the calls of monolithd's SQL functions. The calls about one key come one after the
+// other. A call that is rolled back is an operation that definitely failed.
+
+var transactionsAreKept = rule{
+	name:      "transactions-are-kept",
+	statement: "A call of an SQL function that is rolled back stores and cancels nothing. The answer of a committed request, replacement or cancellation fits the earlier calls and the email's attempts: a replacement is too late only if an attempt has begun, or the email is DEAD or EXPIRED. The other checks hold a replaced email to its new content and time.",
+	needs:     needsWAL,
+	rare:      true,
+	namedOnly: true,
+	check: func(e *Evidence, r *report) {
+		e.mails(func(m *Mail) {
+			if !slices.ContainsFunc(m.Ops, isSQL) {
+				return
+			}
+			checkRollbacks(m, r)
+			for i, o := range m.Ops {
+				if isSQL(o) && o.Name != "ask" {
+					checkSQLAnswer(m, i, r)
+				}
+			}
+		})
+	},
+}
+
+var commitIsPrompt = rule{
+	name:      "commit-is-prompt",
+	statement: "Each email that was requested or replaced in SQL is claimed within 5 s, however long its transaction was open. The time counts from the commit or from its send_after, and from the end of any later transaction that has locked it. An email that a fault can delay has no such limit.",
+	needs:     needsWAL,
+	rare:      true,
+	namedOnly: true,
+	check: func(e *Evidence, r *report) {
+		e.mails(func(m *Mail) {
+			w, ok := e.ticketTime(m)
+			if !ok || !isSQL(m.request()) || e.touched(m, w.until) {
+				return
+			}
+			r.looked(1)
+			if w.lasted > ticketBound {
+				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, m.Key, "claimed %s after it was committed and due, and no fault can have delayed it", w.lasted.Round(time.Millisecond))
+			}
+		})
+	},
+}
+
+func isSQL(o *evidence.Op) bool { return o.Terms.Way == evidence.BySQL }
+
+// replacement returns the last operation that gave the email its values by replacing them, or nil.
+func replacement(m *Mail) *evidence.Op {
+	for _, o := range slices.Backward(m.Ops) {
+		if o.Replaces() {
+			return o
+		}
+	}
+	return nil
+}
+
+// unlockedAt returns the end of the last transaction that can have kept a worker from the email before at; 0 for none.
+func unlockedAt(m *Mail, at int64) (end int64) {
+	for _, o := range m.Ops {
+		if isSQL(o) && o.Name != "ask" && o.Call < at {
+			end = min(o.Return, at)
+		}
+	}
+	return end
+}
+
+func checkRollbacks(m *Mail, r *report) {
+	r.looked(1)
+	switch {
+	case m.MayBeCancelled():
+	case m.Asked() == evidence.OpFail && len(m.Transitions) > 0:
+		r.breach(m.Key, "it has a row, although no request of it was committed (commit %d)", m.Transitions[0].Order)
+	case m.State() == cancelled:
+		r.breach(m.Key, "it is CANCELLED, although no cancellation of it was committed")
+	}
+}
+
+// checkSQLAnswer evaluates the operation at index i. reported-status-is-true compares a cancellation's answer with the copies.
+func checkSQLAnswer(m *Mail, i int, r *report) {
+	o := m.Ops[i]
+	if o.Name == evidence.OpReplace && o.Refused() {
+		r.breach(m.Key, "a valid replacement was refused: %s", o.Err)
+	}
+	if o.Outcome != evidence.OpOK {
+		return
+	}
+	r.looked(1)
+	if why := whyUntrue(m, o, &Mail{Ops: m.Ops[:i]}); why != "" {
+		r.breach(m.Key, "%s answered %q, although %s", o.Name, o.Answer, why)
+	}
+}
+
+// sqlAnswers are those that the manual gives for each operation. No run erases a recipient of these emails.
+var sqlAnswers = map[string][]string{
+	evidence.OpNotify:  {"requested", "repeated", cancelled},
+	evidence.OpReplace: {"requested", "replaced", "unchanged", tooLate, cancelled, "held"},
+	"cancel":           {cancelled, tooLate, "undecided"},
+}
+
+// whyUntrue is empty for an answer that can be true. before has the earlier operations.
+func whyUntrue(m *Mail, o *evidence.Op, before *Mail) string {
+	answers := func(words ...string) bool { return slices.Contains(words, o.Answer) }
+	became := func(at int64, states ...string) bool {
+		return slices.ContainsFunc(m.Transitions, func(tr Transition) bool { return tr.At < at && slices.Contains(states, tr.To) })
+	}
+	mayExist := before.Confirmed() || before.Asked() == evidence.OpUnknown
+	switch {
+	case !answers(sqlAnswers[o.Name]...):
+		return "the manual has no such answer"
+	case answers("requested") && before.Confirmed():
+		return "an earlier request had been committed"
+	case answers("requested", "replaced") && before.cancelAcknowledged() != nil:
+		return "its cancellation had been committed"
+	case answers("repeated", "replaced", "unchanged") && !mayExist:
+		return "no earlier request had been committed"
+	case answers(cancelled, "held") && o.Name != "cancel" && !before.MayBeCancelled():
+		return "no cancellation had been committed"
+	case answers("replaced") && became(o.Call-sameInstant, stSending):
+		return "an attempt had begun"
+	case answers(tooLate, "undecided") && !became(o.Return+sameInstant, stSending, stDead, stExpired):
+		return "the email still waited for its first attempt"
+	}
+	return ""
+}
