@@ -1,5 +1,5 @@
 // Package monolith takes orders and sends their emails, with one Postgres and no message
-// broker. A Go service on the same database requests its own emails with package send.
+// broker. An application on the same database requests its own emails with the SQL functions of the migrations.
 //
 //	POST /orders ─▶ one statement: the order, its email's row, NOTIFY
 //	                        │
