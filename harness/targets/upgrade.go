@@ -12,10 +12,15 @@ import (
 // firstRelease has other names for some settings.
 const firstRelease = "c153e2a"
 
+// firstWithHTTPAuth needs that setting for the rule "loopback", which the releases before it had without one.
+const firstWithHTTPAuth = "7a906158"
+
 // asInRelease returns the variables that an operator of a release gave a service, in place of today's.
 func asInRelease(today map[string]string, kind, release string) map[string]string {
 	env := maps.Clone(today)
-	delete(env, strings.ToUpper(kind)+"_HTTP_AUTH") // every release had the rule "loopback", without a setting
+	if slices.Index(Releases(), release) < slices.Index(Releases(), firstWithHTTPAuth) {
+		delete(env, strings.ToUpper(kind)+"_HTTP_AUTH")
+	}
 	if release == firstRelease {
 		asInFirstRelease(env, kind)
 	}

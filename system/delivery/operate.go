@@ -151,6 +151,7 @@ SELECT CASE
       THEN 'its content was deleted after the retention: request it again under a new key'
     WHEN n.status = 'DEAD' AND NOT $3 AND $1 <> $2 THEN 'its last copy is dead: replay ' || $2
     WHEN n.status = 'DEAD' AND NOT $3 THEN 'it is dead: replay it'
+    WHEN original.status = 'PENDING' AND $3 THEN 'it is still on its way: to change its address, the application must replace it, or cancel it and request another'
     WHEN original.status IN ('PENDING', 'FAILED', 'SENDING') THEN 'it is still on its way'
     WHEN EXISTS (SELECT FROM notifications r WHERE r.dedupe_key = ANY(` + resendKeys("original") + `)
       AND r.status IN ('PENDING', 'FAILED', 'SENDING'))

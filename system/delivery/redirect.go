@@ -55,7 +55,7 @@ func (s *Store) whyNotTo(ctx context.Context, source Row, to string) (string, er
 	}
 	if suppression != nil && suppression.Reason == ReasonBounced {
 		return "an email to the new address has bounced: check its spelling. " +
-			"If it works now, lift its suppression, or request the email again under a new key", nil
+			"If it works now, request the email again under a new key", nil
 	}
 	return "", nil
 }

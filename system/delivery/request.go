@@ -24,6 +24,9 @@ FROM store_requests($1, $2, $3) r, LATERAL (SELECT (r.made).*) n`
 
 	sqlCancelRequests = `-- cancel_requests
 SELECT ` + columns + ` FROM cancel_requests($1, $2, $3) n`
+
+	sqlIsMistakenKey = `-- is_mistaken_key
+SELECT is_mistaken_key($1)`
 )
 
 // ErrOtherRequest is returned for a key that was used for another request.
@@ -131,6 +134,14 @@ func scanStoredRequest(found pgx.CollectableRow) (r storedRequest, err error) {
 	}
 	err = scanLeading(found, dest)
 	return r, err
+}
+
+// IsMistakenKey reports that a caller's key is not known, and is the dedupe key of another request.
+func (s *Store) IsMistakenKey(ctx context.Context, key string) (bool, error) {
+	if !contract.IsRequestKey(key) {
+		return false, nil
+	}
+	return scalar[bool](ctx, s.db, sqlIsMistakenKey, key)
 }
 
 // CancelRequested stops the request of a caller's key, and its second sendings. A key that is not

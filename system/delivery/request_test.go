@@ -196,6 +196,7 @@ func runRequests(t *testing.T, s *Store) {
 	must(s.ClaimableRequests(ctx, map[contract.MailType]int{contract.Transactional: batch}, nil))(t)
 	must(s.Reopened(ctx, []string{"3", "never-seen"}))(t)
 	must(s.State(ctx, "1"))(t)
+	must(s.IsMistakenKey(ctx, "request:1"))(t)
 	must(s.InsertUnlessCancelled(ctx, []NewRow{ticket("late")}))(t)
 	require.NoError(t, s.noteLateRequests(ctx, lateRequests{keys: []string{"ticket:1"}}))
 	explainOnly(t, s, sqlLockCancelled, `{"5": 1, "6": 1}`)

@@ -97,6 +97,18 @@ BEGIN
 END $$;
 -- +goose StatementEnd
 
+-- Whether a caller has given the dedupe key of another request for a key that is not known. Its cancellation would stop nothing.
+-- +goose StatementBegin
+CREATE FUNCTION is_mistaken_key(key text) RETURNS boolean LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF NOT starts_with(key, 'request:') THEN
+        RETURN false;
+    END IF;
+    RETURN EXISTS (SELECT FROM notification_requests WHERE dedupe_key = key)
+        AND NOT EXISTS (SELECT FROM notification_requests WHERE dedupe_key = 'request:' || key);
+END $$;
+-- +goose StatementEnd
+
 -- Gives a tombstone the recipient and the type of its request, which a cancellation need not name. It does so once, and
 -- not for an address that is erased or has no hash, so that a repeated event undoes no erasure. It is no transition.
 -- It leaves out a locked row, because no other message should wait for a note.
@@ -243,5 +255,5 @@ END $$;
 
 -- +goose Down
 DROP FUNCTION store_requests, cancel_rows_of_cancelled_bookings, store_attachments, answer_known_request, note_late_request,
-    cancel_requests, cancel_rows, sending_keys, new_notification_id;
+    is_mistaken_key, cancel_requests, cancel_rows, sending_keys, new_notification_id;
 DROP TYPE prepared_request;

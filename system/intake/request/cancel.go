@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -47,9 +48,7 @@ func (s *Service) cancel(r *http.Request, key string) (isStored bool, err error)
 		return false, err
 	}
 	err = untilUnlocked(r.Context(), s.cfg.Timeout, func() error {
-		return s.inPlace(r, s.holding, func(ctx context.Context) error {
-			return holds.Put(ctx, delivery.Impatient{Pool: s.cfg.Pool}, holds.Hold{Key: key})
-		})
+		return s.inPlace(r, s.holding, func(ctx context.Context) error { return s.hold(ctx, key) })
 	})
 	if err != nil {
 		return false, err
@@ -62,6 +61,17 @@ func (s *Service) cancel(r *http.Request, key string) (isStored bool, err error)
 		return false, nil
 	}
 	return err == nil, err
+}
+
+func (s *Service) hold(ctx context.Context, key string) error {
+	isMistaken, err := s.cfg.Store.IsMistakenKey(ctx, key)
+	if err != nil {
+		return err
+	}
+	if isMistaken {
+		return &Refusal{Reason: fmt.Sprintf(`%q is a dedupe_key: give the key, without "request:"`, key)}
+	}
+	return holds.Put(ctx, delivery.Impatient{Pool: s.cfg.Pool}, holds.Hold{Key: key})
 }
 
 // stateAfterCancel says only that a cancellation is on record, if the key has no state yet or the service is busy.

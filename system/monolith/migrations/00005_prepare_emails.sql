@@ -48,7 +48,8 @@ BEGIN
     PERFORM require_valid(json_typeof(object) = 'object', what || ' must be a JSON object');
     FOR member IN SELECT key AS name, json_typeof(value) AS type FROM json_each(object) LOOP
         IF NOT types ? member.name THEN
-            RAISE SQLSTATE 'MP400' USING MESSAGE = 'unknown field ' || to_json(left(member.name, 100));
+            RAISE SQLSTATE 'MP400' USING MESSAGE = format('%s has the unknown field %s; it takes %s',
+                what, to_json(left(member.name, 100)), (SELECT string_agg(name, ', ' ORDER BY name) FROM jsonb_object_keys(types) AS name));
         ELSIF member.name = ANY(seen) THEN
             RAISE SQLSTATE 'MP400' USING MESSAGE = format('field "%s" appears twice', member.name);
         ELSIF member.type NOT IN (types ->> member.name, 'null') THEN
@@ -91,10 +92,19 @@ CREATE FUNCTION canonical_time(field text, value text) RETURNS text LANGUAGE plp
 DECLARE
     parts text[] := regexp_match(value, '^(\d{4}-\d\d-\d\dT(?:[01]\d|2[0-3]):\d\d:[0-5]\d)(\.\d+)?(Z|[+-]\d\d:\d\d)$');
 BEGIN
-    PERFORM require_valid(parts IS NOT NULL, field || ' must be a time with its zone, such as 2030-01-31T09:00:00Z');
+    PERFORM require_valid(parts IS NOT NULL, field || ' must be a time in RFC 3339, with a T and its zone, such as 2030-01-31T09:00:00Z');
     PERFORM require_valid(left(value, 4)::integer <= 2100, field || ' is later than the year 2100');
     RETURN to_char((parts[1] || parts[3])::timestamptz AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS')
         || rtrim(left(coalesce(parts[2], ''), 10), '.0') || 'Z';
+END $$;
+-- +goose StatementEnd
+
+-- +goose StatementBegin
+CREATE FUNCTION decode_attachment(content text) RETURNS bytea LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN decode(content, 'base64');
+EXCEPTION WHEN invalid_parameter_value THEN
+    RAISE SQLSTATE 'MP400' USING MESSAGE = 'an attachment''s content is not base64: ' || SQLERRM;
 END $$;
 -- +goose StatementEnd
 
@@ -112,7 +122,7 @@ BEGIN
     FOR file IN SELECT json_array_elements(files) LOOP
         PERFORM check_members(file, 'an attachment', '{"filename": "string", "content_type": "string", "content": "string", "content_id": "string"}');
         SELECT coalesce(f.filename, '') AS filename, coalesce(f.content_type, '') AS content_type, coalesce(f.content_id, '') AS content_id,
-            decode(f.content, 'base64') AS content
+            decode_attachment(f.content) AS content
         INTO given FROM json_to_record(file) AS f(filename text, content_type text, content text, content_id text);
         content := given.content;
         size := size + octet_length(content);
@@ -209,14 +219,14 @@ BEGIN
             END LOOP;
         END LOOP;
     EXCEPTION WHEN SQLSTATE 'MP400' OR data_exception OR statement_too_complex THEN
-        RAISE SQLSTATE 'MP400' USING MESSAGE = CASE
-            WHEN email IS NOT NULL AND json_array_length(emails) > 1 THEN format('email %s: %s', cardinality(requests) + 1, SQLERRM)
-            ELSE SQLERRM END;
+        RAISE SQLSTATE 'MP400' USING MESSAGE = concat(
+            CASE WHEN email IS NOT NULL AND json_array_length(emails) > 1 THEN format('email %s: ', cardinality(requests) + 1) END,
+            CASE WHEN SQLSTATE = '22P05' THEN 'a text holds a character that the database cannot store, such as U+0000' ELSE SQLERRM END);
     END;
     prepared := to_jsonb(requests);
 END $$;
 -- +goose StatementEnd
 
 -- +goose Down
-DROP FUNCTION prepare_emails, prepare_email, digest_of_json, prepare_attachments, canonical_time, canonical_fields, invisible_character,
-    check_members, check_short_text, dedupe_key_of, require_valid;
+DROP FUNCTION prepare_emails, prepare_email, digest_of_json, prepare_attachments, decode_attachment, canonical_time, canonical_fields,
+    invisible_character, check_members, check_short_text, dedupe_key_of, require_valid;

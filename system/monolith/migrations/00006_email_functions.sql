@@ -199,9 +199,19 @@ END $$;
 -- +goose StatementEnd
 
 -- +goose StatementBegin
+CREATE FUNCTION dedupe_key_to_cancel(key text) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    IF is_mistaken_key(key) THEN
+        RAISE SQLSTATE 'MP400' USING MESSAGE = format('"%s" is a dedupe_key: give the key, without "request:"', key);
+    END IF;
+    RETURN dedupe_key_of(key);
+END $$;
+-- +goose StatementEnd
+
+-- +goose StatementBegin
 CREATE FUNCTION cancel_email(key text) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-    request text := dedupe_key_of(key);
+    request text := dedupe_key_to_cancel(key);
 BEGIN
     RETURN coalesce(cancel_or_hold(ARRAY[request]) ->> request, 'cancelled');
 END $$;
@@ -210,7 +220,7 @@ END $$;
 -- +goose StatementBegin
 CREATE FUNCTION cancel_emails(keys text[]) RETURNS TABLE (key text, outcome text) LANGUAGE plpgsql AS $$
 DECLARE
-    outcomes jsonb := cancel_or_hold(ARRAY(SELECT DISTINCT dedupe_key_of(k) FROM unnest(keys) AS k));
+    outcomes jsonb := cancel_or_hold(ARRAY(SELECT DISTINCT dedupe_key_to_cancel(k) FROM unnest(keys) AS k));
 BEGIN
     RETURN QUERY SELECT k, coalesce(outcomes ->> ('request:' || k), 'cancelled') FROM unnest(keys) AS k;
 END $$;
@@ -300,5 +310,5 @@ END $$;
 
 -- +goose Down
 DROP FUNCTION stored_email, email_statuses, email_status, cancel_reference, cancel_emails, cancel_email, cancel_or_hold,
-    found_by_cancellation, replace_email, replace_prepared, replace_waiting_row, request_email, request_emails, request_prepared,
-    check_new_email;
+    dedupe_key_to_cancel, found_by_cancellation, replace_email, replace_prepared, replace_waiting_row, request_email, request_emails,
+    request_prepared, check_new_email;

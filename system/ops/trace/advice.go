@@ -44,6 +44,9 @@ func advise(s Report) []Advice {
 			add("If it cannot be fixed, discard it:", `dlq discard --key KEY --why "it cannot be delivered"`)
 		case m.tone == Bad && contract.MailType(m.Type) != contract.Marketing: // it bounced or expired
 			add("If the address works and the message is still useful:", `send-again KEY --why "it did not arrive"`)
+			if status == delivery.Sent {
+				add("If the address is wrong, send a copy to the right one:", `send-again KEY --to ADDRESS --why "the address was wrong"`)
+			}
 		}
 	}
 	return all

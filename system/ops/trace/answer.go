@@ -152,6 +152,8 @@ func waitingAnswer(r delivery.Row, reply string) Answer {
 			a.Text += " on " + Clock(*r.NextAttemptAt)
 		}
 		a.Text += "."
+	case r.AttemptLimit == 0 && r.UnrenderableSince != nil:
+		a.Text = "Its template is missing, or its data does not fit. Unless a process with other templates accepts it, it will fail for good."
 	case r.SendAfter != nil && r.SendAfter.After(time.Now()):
 		a.Text = "It is scheduled for " + Clock(*r.SendAfter) + "."
 	case isPostponed(r) && r.NextAttemptAt != nil:

@@ -159,7 +159,7 @@ func reported(m Mail) []string {
 		out = append(out, m.DedupeKey+": delivered, reported by the provider: it arrived at the recipient's mail server")
 	}
 	for _, r := range m.Reports {
-		what := "the recipient does not have it. If the address is right, remove it from the provider's list of suppressed addresses, then send the email again"
+		what := "the recipient does not have it. If the address is right, remove it from the provider's list of suppressed addresses if there is one, then send the email again"
 		if r.Event == "complained" {
 			what = "it arrived, and the recipient marked it as spam"
 		} else if m.DeliveredDespiteBounce {
