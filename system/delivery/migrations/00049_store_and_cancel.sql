@@ -130,17 +130,22 @@ BEGIN
 END $$;
 -- +goose StatementEnd
 
--- What a request gets whose key is known and locked: 'repeated', 'cancelled' or 'conflict'.
+-- What a request gets that has locked its key, and has made no row: 'repeated', 'cancelled' or 'conflict'.
 -- +goose StatementBegin
 CREATE FUNCTION answer_known_request(asked prepared_request) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-    known record;
+    kept       notification_requests;
+    own_status text := (
+        SELECT n.status FROM notifications n WHERE n.dedupe_key = asked.dedupe_key AND coalesce(n.event_id, n.dedupe_key) = asked.dedupe_key || '');
 BEGIN
-    SELECT r.digest, coalesce((SELECT n.status FROM notifications n WHERE n.dedupe_key = asked.dedupe_key), r.status) AS status
-    INTO known FROM notification_requests r WHERE r.dedupe_key = asked.dedupe_key;
-    IF known.digest IS DISTINCT FROM asked.digest THEN
+    SELECT * INTO kept FROM notification_requests WHERE dedupe_key = asked.dedupe_key;
+    IF coalesce(own_status, kept.status) IS NULL AND kept.created_at = statement_timestamp() THEN
+        -- The key is new, but a booking's event has occupied its row, as an earlier release allowed.
+        DELETE FROM notification_requests WHERE dedupe_key = asked.dedupe_key;
         RETURN 'conflict';
-    ELSIF known.status IS DISTINCT FROM 'CANCELLED' THEN
+    ELSIF kept.digest <> asked.digest THEN
+        RETURN 'conflict';
+    ELSIF coalesce(own_status, kept.status) IS DISTINCT FROM 'CANCELLED' THEN
         RETURN 'repeated';
     END IF;
     PERFORM note_late_request(asked.dedupe_key, asked.stale, asked.type, asked.channel, asked.recipient, asked.address_hash, asked.erasure_key);
@@ -148,22 +153,22 @@ BEGIN
 END $$;
 -- +goose StatementEnd
 
--- A cancelled email gets no files: nobody will need them, and their recipient may be erased.
 -- +goose StatementBegin
-CREATE FUNCTION store_attachments(requests prepared_request[], contents bytea[]) RETURNS void LANGUAGE plpgsql AS $$
+CREATE FUNCTION store_attachments(asked prepared_request, contents bytea[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO notification_attachments (dedupe_key, position, filename, content_type, content_id, content)
-    SELECT a.dedupe_key, f.place - 1, f.file ->> 'filename', f.file ->> 'content_type', f.file ->> 'content_id', contents[(f.file -> 'content')::integer]
-    FROM unnest(requests) a, jsonb_array_elements(a.attachments) WITH ORDINALITY AS f(file, place)
-    WHERE (SELECT n.status <> 'CANCELLED' FROM notifications n WHERE n.dedupe_key = a.dedupe_key);
+    SELECT asked.dedupe_key, place - 1, file ->> 'filename', file ->> 'content_type', file ->> 'content_id', contents[(file -> 'content')::integer]
+    FROM jsonb_array_elements(asked.attachments) WITH ORDINALITY AS f(file, place);
 END $$;
 -- +goose StatementEnd
 
--- Cancels the new rows whose booking was cancelled before, and returns all rows as they are then. The caller has the
--- locks of their bookings: see late.go.
+-- Cancels the new rows whose booking was cancelled before, and returns all rows as they are then. late.go explains the
+-- locks. Nobody who has one waits for a new row of a request.
 -- +goose StatementBegin
 CREATE FUNCTION cancel_rows_of_cancelled_bookings(made notifications[]) RETURNS notifications[] LANGUAGE plpgsql AS $$
 BEGIN
+    PERFORM pg_advisory_xact_lock_shared(1651470187, hashtext(m.booking_id)) FROM unnest(made) m
+    WHERE m.booking_id <> '' ORDER BY hashtext(m.booking_id);
     PERFORM FROM cancel_rows(ARRAY(
         SELECT m.dedupe_key FROM unnest(made) m
         WHERE m.generation <= (SELECT c.generation FROM cancelled_bookings c WHERE c.booking_id = m.booking_id)));
@@ -174,44 +179,25 @@ END $$;
 -- Stores requests with different keys. prepared is an array of prepared_request. It answers for each, in no order: with
 -- 'requested' and the new row, or as answer_known_request does. A new row has a send_after, now at the earliest.
 --
--- IS TRUE after IN makes Postgres hash the list. It might otherwise join two large arrays row by row.
+-- IS TRUE or IS FALSE after IN makes Postgres hash the list. It might otherwise join two large arrays row by row.
 -- +goose StatementBegin
 CREATE FUNCTION store_requests(prepared jsonb, contents bytea[], attempts_allowed integer)
 RETURNS TABLE (request text, outcome text, made notifications) LANGUAGE plpgsql AS $$
 DECLARE
-    asked        prepared_request[];
-    new_keys     text[];
-    has_bookings boolean := prepared @? '$[*].booking_id';
-    new_rows     notifications[];
+    new_rows notifications[];
 BEGIN
-    WITH given AS (
-        SELECT a FROM jsonb_populate_recordset(NULL::prepared_request, prepared) a
+    WITH asked AS (
+        SELECT * FROM jsonb_populate_recordset(NULL::prepared_request, prepared)
     ), taken AS (
         -- A key keeps its first digest, which may follow an early cancellation. A key that fails the condition is
         -- locked all the same. Only a row that the statement has inserted has no xmax.
         INSERT INTO notification_requests AS r (dedupe_key, digest, reference)
-        SELECT (a).dedupe_key, (a).digest, (a).reference FROM given ORDER BY 1
+        SELECT dedupe_key, digest, reference FROM asked ORDER BY 1
         ON CONFLICT (dedupe_key) DO UPDATE SET digest = EXCLUDED.digest, reference = EXCLUDED.reference WHERE r.digest IS NULL
         RETURNING r.dedupe_key, r.xmax = 0 AS is_new
-    )
-    SELECT ARRAY(TABLE given), ARRAY(SELECT dedupe_key FROM taken WHERE is_new) INTO asked, new_keys;
-
-    IF cardinality(new_keys) < cardinality(asked) THEN
-        RETURN QUERY
-        SELECT a.dedupe_key, answer_known_request(a), NULL::notifications FROM unnest(asked) a
-        WHERE (a.dedupe_key IN (SELECT unnest(new_keys))) IS FALSE;
-        asked := ARRAY(SELECT a FROM unnest(asked) a WHERE (a.dedupe_key IN (SELECT unnest(new_keys))) IS TRUE);
-    END IF;
-    IF cardinality(asked) = 0 THEN
-        RETURN;
-    END IF;
-
-    IF has_bookings THEN
-        PERFORM pg_advisory_xact_lock_shared(1651470187, hashtext(a.booking_id)) FROM unnest(asked) a ORDER BY hashtext(a.booking_id);
-    END IF;
-    -- The transition insert. OFFSET 0 makes one call of erased_after for each row. A booking's row has its send_after
-    -- also in next_attempt_at, because the hold of an earlier release overwrites the first.
-    WITH inserted AS (
+    ), inserted AS (
+        -- The transition insert. OFFSET 0 makes one call of erased_after for each row. A booking's row has its send_after
+        -- also in next_attempt_at, because the hold of an earlier release overwrites the first.
         INSERT INTO notifications AS n (id, dedupe_key, event_id, booking_id, generation, type, channel, recipient, payload, status,
             cancel_requested, attempt_limit, send_after, next_attempt_at, expires_at, scheduled)
         SELECT coalesce(a.id, new_notification_id()), a.dedupe_key, a.dedupe_key,
@@ -223,27 +209,26 @@ BEGIN
             CASE WHEN a.booking_id IS NOT NULL AND a.stale IS NOT TRUE AND NOT a.erased THEN a.due_at END,
             a.expires_at, a.scheduled IS TRUE OR a.due_at > statement_timestamp()
         FROM (
-            SELECT u.*, erased_after(u.erasure_key, u.occurred_at) IS TRUE AS erased, greatest(u.send_after, statement_timestamp()) AS due_at
-            FROM unnest(asked) u OFFSET 0
+            SELECT *, erased_after(erasure_key, occurred_at) IS TRUE AS erased, greatest(send_after, statement_timestamp()) AS due_at
+            FROM asked WHERE (dedupe_key IN (SELECT dedupe_key FROM taken WHERE is_new)) IS TRUE OFFSET 0
         ) a
         ON CONFLICT DO NOTHING
         RETURNING n
     )
     SELECT ARRAY(TABLE inserted) INTO new_rows;
 
-    IF cardinality(new_rows) < cardinality(asked) THEN
-        -- A booking's event has occupied a key, as an earlier release allowed.
-        asked := ARRAY(SELECT a FROM unnest(asked) a WHERE (a.dedupe_key IN (SELECT m.dedupe_key FROM unnest(new_rows) m)) IS TRUE);
+    IF cardinality(new_rows) < jsonb_array_length(prepared) THEN
         RETURN QUERY
-        DELETE FROM notification_requests r
-        WHERE r.dedupe_key = ANY(ARRAY(SELECT unnest(new_keys) EXCEPT SELECT a.dedupe_key FROM unnest(asked) a))
-        RETURNING r.dedupe_key, 'conflict', NULL::notifications;
+        SELECT a.dedupe_key, answer_known_request(a), NULL::notifications FROM jsonb_populate_recordset(NULL::prepared_request, prepared) a
+        WHERE (a.dedupe_key IN (SELECT m.dedupe_key FROM unnest(new_rows) m)) IS FALSE;
     END IF;
-    IF has_bookings THEN
+    IF prepared @? '$[*].booking_id' THEN
         new_rows := cancel_rows_of_cancelled_bookings(new_rows);
     END IF;
     IF cardinality(contents) > 0 THEN
-        PERFORM store_attachments(asked, contents);
+        -- A cancelled email gets no files: nobody will need them, and their recipient may be erased.
+        PERFORM store_attachments(a, contents) FROM jsonb_populate_recordset(NULL::prepared_request, prepared) a
+        WHERE a.attachments IS NOT NULL AND (a.dedupe_key IN (SELECT m.dedupe_key FROM unnest(new_rows) m WHERE m.status <> 'CANCELLED')) IS TRUE;
     END IF;
     outcome := 'requested';
     FOREACH made IN ARRAY new_rows LOOP

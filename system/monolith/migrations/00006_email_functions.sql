@@ -101,7 +101,7 @@ BEGIN
     PERFORM check_new_email(replaced);
     UPDATE notification_requests SET digest = asked.digest, reference = asked.reference WHERE dedupe_key = asked.dedupe_key;
     DELETE FROM notification_attachments WHERE dedupe_key = asked.dedupe_key;
-    PERFORM store_attachments(ARRAY[asked], contents);
+    PERFORM store_attachments(asked, contents);
     RETURN true;
 EXCEPTION WHEN no_data_found THEN
     RETURN false;
