@@ -40,9 +40,13 @@ func dropOfLeftovers(ctx context.Context, pool *pgxpool.Pool, program string, he
 	for _, t := range tables {
 		made = append(made, t.VersionTable)
 	}
-	drop := fmt.Sprintf("BEGIN; SET LOCAL search_path = %s; DROP TABLE IF EXISTS %s; ", here.Schema, strings.Join(made, ", "))
+	drop := fmt.Sprintf("BEGIN; SET LOCAL search_path = %s; ", here.Schema)
 	if functions := namesOf(plan.Made, migrate.Function); len(functions) > 0 {
-		drop += "DROP FUNCTION IF EXISTS " + strings.Join(functions, ", ") + "; "
+		drop += "DROP FUNCTION IF EXISTS " + strings.Join(functions, ", ") + " CASCADE; " // with their triggers
+	}
+	drop += "DROP TABLE IF EXISTS " + strings.Join(made, ", ") + "; "
+	if types := namesOf(plan.Made, "type"); len(types) > 0 {
+		drop += "DROP TYPE IF EXISTS " + strings.Join(types, ", ") + "; "
 	}
 	return drop + "COMMIT;", nil
 }
