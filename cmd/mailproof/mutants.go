@@ -238,7 +238,8 @@ func plantAll(ctx context.Context, binary string, f mutantsFlags, chosen []mutan
 	}
 	if len(exclusive)+len(others) > 0 {
 		var err error
-		if p.infra, err = startServers(ctx, f, scenarios.NeedPostgresOnly(toRun), out); err != nil {
+		p.infra, err = startServers(ctx, f, scenarios.NeedPostgresOnly(toRun), out)
+		if err != nil {
 			return err
 		}
 	}
