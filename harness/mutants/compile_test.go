@@ -3,6 +3,7 @@ package mutants
 import (
 	"os/exec"
 	"path"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,9 +23,7 @@ func TestLongEveryMutantCompiles(t *testing.T) {
 			require.NoError(t, err)
 			args := []string{"list", "-export", "-overlay", overlay} // -export compiles, and links nothing
 			for _, file := range m.files() {
-				if path.Ext(file) == ".go" {
-					args = append(args, "./"+path.Dir(file))
-				}
+				args = append(args, "./"+packageOf(root, file))
 			}
 			compile := exec.CommandContext(t.Context(), "go", args...)
 			compile.Dir = root
@@ -32,4 +31,13 @@ func TestLongEveryMutantCompiles(t *testing.T) {
 			require.NoError(t, err, string(out))
 		})
 	}
+}
+
+// packageOf returns the folder of a file, or of the package that embeds it, such as a migration.
+func packageOf(root, file string) string {
+	dir := path.Dir(file)
+	if sources, _ := filepath.Glob(filepath.Join(root, dir, "*.go")); len(sources) > 0 || dir == "." {
+		return dir
+	}
+	return packageOf(root, dir)
 }
