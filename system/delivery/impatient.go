@@ -44,6 +44,7 @@ func (db Impatient) send(ctx context.Context, sql string, args []any) pgx.BatchR
 type committingRows struct {
 	pgx.Rows
 	results   pgx.BatchResults
+	isClosed  bool
 	commitErr error
 }
 
@@ -55,9 +56,14 @@ func (r *committingRows) Next() bool {
 	return false
 }
 
+// Close closes the batch only once. After an error, pgx would touch a connection that is back in the pool.
 func (r *committingRows) Close() {
+	if r.isClosed {
+		return
+	}
+	r.isClosed = true
 	r.Rows.Close()
-	r.commitErr = cmp.Or(r.commitErr, r.results.Close())
+	r.commitErr = r.results.Close()
 }
 
 func (r *committingRows) Err() error { return cmp.Or(r.Rows.Err(), r.commitErr) }
