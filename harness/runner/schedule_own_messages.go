@@ -35,8 +35,8 @@ func (s *Schedule) lastBooking() time.Duration {
 	return last
 }
 
-// drawReminders returns the function that has drawn their delays. Nothing is due long after the last customer, so the
-// schedule takes no longer.
+// drawReminders gives the schedule random reminders, and returns the generator of their delays. Nothing is due long after
+// the last customer, so the reminders do not prolong the run.
 func (s *Schedule) drawReminders(r *rand.Rand) (delay func(from Duration) Duration) {
 	lasts := s.lastBooking()
 	delay = func(from Duration) Duration {
