@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	gosmtp "github.com/emersion/go-smtp"
@@ -72,7 +73,7 @@ func (r *runner) startBaseline(ctx context.Context) (_ *baseline, err error) {
 		return nil, err
 	}
 	b.close = append(b.close, b.queue.close)
-	received, stop, err := b.queue.consume(1, 1)
+	received, stop, err := b.queue.consume(1, 1, noWork)
 	if err != nil {
 		return nil, err
 	}
@@ -286,21 +287,25 @@ func (q *bareQueue) publishAll(ctx context.Context, messages []amqp091.Publishin
 	return nil
 }
 
-// consume starts n consumers, each on a connection of its own, that ack each
-// message and report it to acked. After stop, unacked messages are in the queue
-// again.
-func (q *bareQueue) consume(n, prefetch int) (acked <-chan struct{}, stop func() error, err error) {
+// noWork is the work of a consumer that only acks.
+func noWork(int) {}
+
+// consume starts n consumers, each on a connection of its own. For each message, they do the work, ack it
+// and report it to acked. After stop, unacked messages are in the queue again.
+func (q *bareQueue) consume(n, prefetch int, work func(consumer int)) (acked <-chan struct{}, stop func() error, err error) {
 	reports, stopped := make(chan struct{}, 1024), make(chan struct{})
 	var conns []*amqp091.Connection
+	var consumers sync.WaitGroup
 	stop = func() error {
 		close(stopped)
 		var errs []error
 		for _, c := range conns {
 			errs = append(errs, c.Close())
 		}
+		consumers.Wait()
 		return errors.Join(errs...)
 	}
-	for range n {
+	for i := range n {
 		conn, err := amqp091.Dial(q.url)
 		if err != nil {
 			return nil, nil, errors.Join(err, stop())
@@ -310,8 +315,9 @@ func (q *bareQueue) consume(n, prefetch int) (acked <-chan struct{}, stop func()
 		if err != nil {
 			return nil, nil, errors.Join(err, stop())
 		}
-		go func() {
+		consumers.Go(func() {
 			for m := range messages {
+				work(i)
 				if m.Ack(false) != nil {
 					return // the connection is closed: the caller misses the report
 				}
@@ -321,7 +327,7 @@ func (q *bareQueue) consume(n, prefetch int) (acked <-chan struct{}, stop func()
 					return
 				}
 			}
-		}()
+		})
 	}
 	return reports, stop, nil
 }

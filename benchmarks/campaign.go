@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/procfs"
 
-	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
 )
@@ -29,22 +28,6 @@ func readers(first, n int) iter.Seq[string] {
 		for i := first; i < first+n && yield(fmt.Sprintf("reader%06d%s", i, campaignDomain)); i++ {
 		}
 	}
-}
-
-// mailServer is the fake of one measurement.
-type mailServer struct{ server *smtp.Server }
-
-func (m mailServer) stored() int { return int(m.server.Totals().Stored) }
-
-// copies counts the accepted emails by recipient.
-func (m mailServer) copies() map[string]int {
-	copies := map[string]int{}
-	for _, a := range m.server.Ledger() {
-		if a.Stored {
-			copies[a.Recipient]++
-		}
-	}
-	return copies
 }
 
 // unlimited starts the system without a rate limit for marketing.
@@ -71,6 +54,7 @@ func (r *runner) measureCampaign(ctx context.Context, start startSender, n int) 
 	if err != nil {
 		return work, err
 	}
+	work.Connections = s.connections()
 	for _, pid := range s.programs()["notifyd"] {
 		peak, err := peakMemory(pid)
 		if err != nil {
@@ -82,7 +66,7 @@ func (r *runner) measureCampaign(ctx context.Context, start startSender, n int) 
 }
 
 // awaitStored waits until the mail server has accepted n emails, while it accepts any.
-func awaitStored(ctx context.Context, s sender, n int) error {
+func awaitStored(ctx context.Context, s interface{ stored() int }, n int) error {
 	const stall = time.Minute
 	for {
 		before := s.stored()
@@ -145,6 +129,16 @@ func ask(ctx context.Context, database, query string, into ...any) error {
 		return err
 	}
 	return errors.Join(conn.QueryRow(ctx, query).Scan(into...), conn.Close(ctx))
+}
+
+// execute runs one statement on a connection of its own.
+func execute(ctx context.Context, database, statement string) error {
+	conn, err := pgx.Connect(ctx, database)
+	if err != nil {
+		return err
+	}
+	_, err = conn.Exec(ctx, statement)
+	return errors.Join(err, conn.Close(ctx))
 }
 
 // rateOf is the number of emails per second.

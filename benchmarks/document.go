@@ -53,7 +53,7 @@ func markdown(r *Result, page, name string) (string, error) {
 		"over":   func(a, b float64) string { return number(a / b) },
 
 		"burstName": burstCase.name, "burstRate": burstRuns.rate, "burstCPU": burstRuns.cpu,
-		"killedRows": (*Peer).killedRows, "requestLines": r.requestLines,
+		"killedRows": (*Peer).killedRows, "requestLines": r.requestLines, "sendingLines": r.sendingLines, "connections": connectionsOf,
 
 		"mainGoals": r.mainGoals, "tableGoals": r.tableGoals, "backlogGoal": r.backlogGoal, "missedGoals": r.missedGoals,
 		"requiredRows": r.requiredRows, "requiredOrigins": r.requiredOrigins,

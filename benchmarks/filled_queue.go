@@ -88,7 +88,7 @@ func (r *runner) sampleBacklog(ctx context.Context, l lane, env map[string]strin
 	sample.Seconds = time.Since(began).Seconds()
 	sample.PerSecond = float64(s.stored()-before) / sample.Seconds
 	left, err := q.inspect()
-	sample.Connections = peakConnections(s.server.Ledger())
+	sample.Connections = s.connections()
 	switch {
 	case err != nil:
 		return sample, err

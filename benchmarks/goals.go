@@ -67,7 +67,7 @@ func (r *Result) mainGoals() []goal {
 		newGoal("beside", "Tickets' p95 during an upload, against idle", beside.slowdown(), atMost, 2, " ×"),
 		newGoal("beside", "Duration of that upload", beside.upload(), atMost, 86, " s"),
 		newGoal("tickets", "Ticket throughput, against the CPU ceiling", r.drainRatio(), atLeast, 0.35, " ×"),
-		newGoal("peer", "Campaign throughput, against River", r.Peer.Ratio(), atLeast, 1.1, " ×"),
+		newGoal(peer, "Campaign throughput, against River", r.Peer.Ratio(), atLeast, 1.1, " ×"),
 		newGoal("limits", "Requests that a provider throttles", spreadOf(orZero(r.Limited).ThrottledPercent...), below, 5, " %"),
 	}
 }
@@ -102,7 +102,7 @@ func (r *Result) tableGoals() []goal {
 
 // missedGoals says how many of the project's own goals were missed, of those that were measured.
 func (r *Result) missedGoals() string {
-	goals := slices.DeleteFunc(slices.Concat(r.mainGoals(), r.tableGoals(), r.requestGoals()), func(g goal) bool { return g.Measured == "" })
+	goals := slices.DeleteFunc(slices.Concat(r.mainGoals(), r.tableGoals(), r.requestGoals(), r.sendingGoals()), func(g goal) bool { return g.Measured == "" })
 	all := len(goals)
 	missed := len(slices.DeleteFunc(goals, func(g goal) bool { return g.Met }))
 	return fmt.Sprintf("%d of the %d measured", missed, all)

@@ -116,7 +116,7 @@ func (r *runner) bareRabbitMQ(ctx context.Context, n int) (_ Work, err error) {
 		return Work{}, err
 	}
 	defer func() { err = errors.Join(err, q.close()) }()
-	acked, stop, err := q.consume(2, 50)
+	acked, stop, err := q.consume(2, 50, noWork)
 	if err != nil {
 		return Work{}, err
 	}

@@ -173,7 +173,7 @@ func (r *Result) take(section string, from *Result) {
 		r.Marketing = from.Marketing
 	case "queues":
 		r.Queues, r.TicketQueue = from.Queues, from.TicketQueue
-	case "peer":
+	case peer:
 		r.Peer = from.Peer
 	case requests:
 		r.Requests = from.Requests

@@ -8,11 +8,29 @@ import (
 	"time"
 )
 
-// Peer compares whole campaigns with those of River and go-mail, on the same Postgres.
+// peer is the section that sends the same emails with River.
+const peer = "peer"
+
+// The rows of that section.
+const (
+	campaignRow = "campaign"
+	farRow      = "campaign-far"
+	backlogRow  = "backlog"
+	killsRow    = "kills"
+)
+
+var peerRows = []string{campaignRow, farRow, backlogRow, killsRow}
+
+// Peer compares whole campaigns and a backlog with those of River and go-mail, on the same Postgres.
 type Peer struct {
+	// System are the campaigns on loopback.
 	System []Work `json:"system"`
 	// River has one entry for each number of kept connections.
 	River []PeerSetting `json:"river"`
+	// Far are campaigns to a mail server at a distance.
+	Far Rounds `json:"far,omitzero"`
+	// Backlog are the emails that an application has requested while monolithd or River was down.
+	Backlog Rounds `json:"backlog,omitzero"`
 	// Killed is the system under at-most-once, the peer, and the system under at-least-once, for each repeat in turn.
 	Killed []Killed `json:"killed"`
 }
@@ -42,6 +60,7 @@ type Killed struct {
 type sender interface {
 	campaign(ctx context.Context, n int) error
 	stored() int
+	connections() int
 	copies() map[string]int
 	programs() map[string][]int
 	killAndStart(ctx context.Context) error
@@ -53,35 +72,39 @@ type sender interface {
 
 type startSender func(context.Context) (sender, error)
 
-// peerSection lets the system and the peer take turns, first in whole campaigns and then in campaigns with kills.
+// peerSection lets the system and the peer take turns: in each round through all rows, and then in campaigns with kills.
 func (r *runner) peerSection(ctx context.Context) error {
-	out := &Peer{River: []PeerSetting{{Connections: 8}, {Connections: 32}}}
 	built, err := r.buildRiver(ctx)
 	if err != nil {
 		return err
 	}
-	river := func(connections int) startSender {
-		return func(ctx context.Context) (sender, error) { return r.startRiver(ctx, built, connections, nil) }
+	out := &Peer{}
+	for _, connections := range r.size.riverConnections {
+		out.River = append(out.River, PeerSetting{Connections: connections})
 	}
 	r.result.Peer = out
-	for i := range r.size.goalRepeats {
-		work, err := r.measureCampaign(ctx, r.unlimited(systemConfig{}), r.size.baseline)
-		if err != nil {
-			return err
-		}
-		out.System = append(out.System, work)
-		r.say("peer: notifyd, %d of %d, %s emails/s", i+1, r.size.goalRepeats, number(work.PerSecond()))
-		for j, setting := range out.River {
-			if work, err = r.measureCampaign(ctx, river(setting.Connections), r.size.baseline); err != nil {
-				return fmt.Errorf("peer: %w", err)
+	rows := r.cfg.chosenRows(peerRows)
+	for range r.size.peerRepeats {
+		for _, row := range rows {
+			switch row {
+			case campaignRow:
+				err = r.loopbackRound(ctx, built, out)
+			case farRow:
+				err = r.farRound(ctx, built, &out.Far)
+			case backlogRow:
+				err = r.backlogRound(ctx, built, &out.Backlog)
 			}
-			out.River[j].Campaigns = append(setting.Campaigns, work)
-			r.say("peer: River with %d connections, %s emails/s", setting.Connections, number(work.PerSecond()))
+			if err != nil {
+				return fmt.Errorf("%s: %w", row, err)
+			}
 		}
+	}
+	if !slices.Contains(rows, killsRow) {
+		return nil
 	}
 	return r.repeatKills(out, func(s killedSender) (Killed, error) {
 		if s.Policy == "" {
-			return r.measureKills(ctx, s.Name, river(out.Best().Connections))
+			return r.measureKills(ctx, s.Name, r.riverSender(built, out.Best().Connections, mailConfig{}))
 		}
 		return r.measureKills(ctx, s.Name, r.withShortLease(s.Policy))
 	})
@@ -215,9 +238,5 @@ func (p *Peer) Ratio() Spread {
 	if p == nil {
 		return spreadOf()
 	}
-	var ratios []float64
-	for i, w := range p.Best().Campaigns {
-		ratios = append(ratios, p.System[i].PerSecond()/w.PerSecond())
-	}
-	return spreadOf(ratios...)
+	return Rounds{System: p.System, River: p.Best().Campaigns}.ratio()
 }

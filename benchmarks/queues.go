@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
-
-	"mailproof/harness/evidence"
 )
 
 // queuesSection measures the throughput of both queues at each prefetch, with bare consumers and with the system's workers.
@@ -29,7 +26,7 @@ func (r *runner) queuesSection(ctx context.Context) (err error) {
 // measurePrefetch lets the cells take turns, so that a slow minute of the machine affects them alike.
 func (r *runner) measurePrefetch(ctx context.Context, bare *bareQueue, l lane) (cells []QueueRate, err error) {
 	for _, prefetch := range r.size.prefetch {
-		cells = append(cells, QueueRate{Prefetch: prefetch, Consumers: l.consumers})
+		cells = append(cells, QueueRate{Prefetch: prefetch, Consumers: l.consumers, BaselineSends: true})
 	}
 	for range r.size.queueRepeats {
 		for i := range cells {
@@ -42,7 +39,7 @@ func (r *runner) measurePrefetch(ctx context.Context, bare *bareQueue, l lane) (
 }
 
 func (r *runner) sampleCell(ctx context.Context, bare *bareQueue, l lane, cell *QueueRate) error {
-	baseline, err := bare.rate(ctx, l.consumers, cell.Prefetch, r.size.queued)
+	baseline, err := r.bareRate(ctx, bare, l.consumers, cell.Prefetch)
 	if err != nil {
 		return err
 	}
@@ -56,7 +53,8 @@ func (r *runner) sampleCell(ctx context.Context, bare *bareQueue, l lane, cell *
 	cell.Baseline = append(cell.Baseline, baseline)
 	cell.Samples = append(cell.Samples, sample)
 	cell.System = cell.rate().Median
-	r.say("queues: %s, prefetch %d, %d connections, %s emails/s", l.queue(), cell.Prefetch, sample.Connections, number(sample.PerSecond))
+	r.say("queues: %s, prefetch %d, %d connections, %s emails/s, baseline %s",
+		l.queue(), cell.Prefetch, sample.Connections, number(sample.PerSecond), number(baseline))
 	return nil
 }
 
@@ -95,35 +93,4 @@ func (r *Result) queueSampling() string {
 		return ""
 	}
 	return fmt.Sprintf("%d × %.0f s", len(cells[0].Samples), cells[0].Samples[0].Seconds)
-}
-
-// rate fills the queue to n messages and counts what bare consumers ack within a
-// second.
-func (q *bareQueue) rate(ctx context.Context, consumers, prefetch, n int) (_ float64, err error) {
-	left, err := q.inspect()
-	if err != nil {
-		return 0, err
-	}
-	if err := q.publish(ctx, n-left.Messages); err != nil {
-		return 0, err
-	}
-	began := evidence.Now()
-	acked, stop, err := q.consume(consumers, prefetch)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { err = errors.Join(err, stop()) }()
-	over := time.After(time.Second)
-	count, last := 0, began
-	for running := true; running && count < n; {
-		select {
-		case <-acked:
-			count, last = count+1, evidence.Now()
-		case <-over:
-			running = false
-		case <-ctx.Done():
-			return 0, context.Cause(ctx)
-		}
-	}
-	return float64(count) / time.Duration(max(1, last-began)).Seconds(), nil
 }

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"mailproof/fakes/smtp"
@@ -65,25 +64,16 @@ const (
 	requestConnections = 32
 	// idleRate is the mean number of commits per second in the idle row.
 	idleRate = 20
+	// clientWarmUp is the number of emails that each client asks for before those that count.
+	clientWarmUp = 10
 )
 
-// RequestRows lists the rows that Config.Rows can name.
-func RequestRows() []string {
+func requestRows() []string {
 	var names []string
 	for _, w := range requestWorks {
 		names = append(names, w.name)
 	}
 	return names
-}
-
-// KnowsRows returns an error that names the first unknown row.
-func KnowsRows(rows []string) error {
-	for _, name := range rows {
-		if !slices.Contains(RequestRows(), name) {
-			return fmt.Errorf("unknown row %q, choose from %s", name, strings.Join(RequestRows(), ", "))
-		}
-	}
-	return nil
 }
 
 // sends reports whether the sender runs. Otherwise only the caller's transactions are measured.
@@ -96,7 +86,7 @@ func (r *runner) requestsSection(ctx context.Context) error {
 		return err
 	}
 	works := slices.DeleteFunc(slices.Clone(requestWorks), func(w requestWork) bool {
-		return len(r.cfg.Rows) > 0 && !slices.Contains(r.cfg.Rows, w.name)
+		return !slices.Contains(r.cfg.chosenRows(requestRows()), w.name)
 	})
 	for round := range r.size.requestRepeats {
 		for i, w := range works {
@@ -125,8 +115,9 @@ type requestTaker struct {
 	mailServer
 	database, addr string
 	flags          []string // that tell the client about it
-	// kill ends only the program.
-	kill, stop func(context.Context) error
+	// kill and restart concern only the program.
+	kill, restart, stop func(context.Context) error
+	programs            func() map[string][]int
 }
 
 type startTaker func(context.Context, riverBuild, requestWork) (*requestTaker, error)
@@ -144,8 +135,8 @@ func (r *runner) startMonolithFor(ctx context.Context, built riverBuild, _ reque
 	}
 	process := s.Processes()[0]
 	return &requestTaker{
-		mailServer: mailServer{s.server}, database: s.Databases()[0].URL, addr: s.Target.(*targets.Monolith).Addr(process.Name()),
-		kill: process.Kill, stop: s.stop,
+		mailServer: mailServer{server: s.server}, database: s.Databases()[0].URL, addr: s.Target.(*targets.Monolith).Addr(process.Name()),
+		kill: process.Kill, restart: process.Restart, stop: s.stop, programs: func() map[string][]int { return programsOf(s) },
 	}, nil
 }
 
@@ -169,13 +160,13 @@ func receiptTemplates(built riverBuild) (string, error) {
 
 func (r *runner) startRiverFor(ctx context.Context, built riverBuild, w requestWork) (*requestTaker, error) {
 	defaults := fmt.Sprint("-defaults=", w.idle)
-	p, err := r.startRiver(ctx, built, requestConnections, nil, "-requests", defaults)
+	p, err := r.startRiver(ctx, built, requestConnections, mailConfig{}, "-requests", defaults)
 	if err != nil {
 		return nil, err
 	}
 	return &requestTaker{
 		mailServer: p.mailServer, database: p.database, addr: p.addr, flags: []string{"-river", defaults},
-		kill: p.process.Kill, stop: p.stop,
+		kill: p.process.Kill, restart: p.killAndStart, stop: p.stop, programs: p.programs,
 	}, nil
 }
 

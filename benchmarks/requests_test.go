@@ -36,6 +36,6 @@ func TestRequestRowsAreJudgedRoundByRound(t *testing.T) {
 
 func TestAnUnknownRowIsRefused(t *testing.T) {
 	t.Parallel()
-	require.NoError(t, KnowsRows(RequestRows()))
+	require.NoError(t, KnowsRows(Rows()))
 	require.ErrorContains(t, KnowsRows([]string{"post", "posts"}), `unknown row "posts", choose from request, `)
 }

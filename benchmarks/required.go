@@ -93,10 +93,14 @@ func throughputRow(queue string, rates []QueueRate, consumers int) requiredRow {
 		system = append(system, number(q.System))
 		baseline = append(baseline, number(spreadOf(q.Baseline...).Median))
 	}
+	bare := "messages/s if consumers only ack"
+	if rates[0].BaselineSends {
+		bare = "emails/s with bare consumers that commit and send"
+	}
 	return requiredRow{
 		What:     fmt.Sprintf("%s queue at prefetch %s, %d consumers", queue, strings.Join(prefetch, " / "), rates[0].Consumers),
 		Measured: strings.Join(system, " / ") + " emails/s",
-		Against:  strings.Join(baseline, " / ") + " messages/s if consumers only ack",
+		Against:  strings.Join(baseline, " / ") + " " + bare,
 		Section:  "queues",
 	}
 }

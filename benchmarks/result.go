@@ -121,6 +121,8 @@ type QueueRate struct {
 	Consumers int       `json:"consumers"`
 	Baseline  []float64 `json:"baseline_per_second"`
 	System    float64   `json:"system_per_second"`
+	// BaselineSends is false in results of earlier releases, whose bare consumers only acked.
+	BaselineSends bool `json:"baseline_sends,omitempty"`
 	// Samples have System as their median. Results of earlier releases have none, and measured marketing with a
 	// campaign's chunks, where the two settings only limited the connections.
 	Samples []queueSample `json:"samples,omitempty"`
@@ -144,6 +146,8 @@ type Work struct {
 	CPU map[string]float64 `json:"cpu_seconds"`
 	// PeakBytes is the most memory that notifyd had in use.
 	PeakBytes uint64 `json:"peak_bytes,omitempty"`
+	// Connections is the most that a sender had in use at the mail server.
+	Connections int `json:"connections,omitempty"`
 }
 
 // Dead is the way of emails to the dead-letter queue while the mail server rejects

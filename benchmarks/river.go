@@ -14,7 +14,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"mailproof/fakes/smtp"
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/targets"
 )
@@ -54,7 +53,7 @@ type river struct {
 	client   *http.Client
 }
 
-func (r *runner) startRiver(ctx context.Context, built riverBuild, connections int, rules []smtp.Rule, args ...string) (_ *river, err error) {
+func (r *runner) startRiver(ctx context.Context, built riverBuild, connections int, mail mailConfig, args ...string) (_ *river, err error) {
 	name, postgres := r.name("river"), r.stack.Postgres()
 	log, err := filepath.Abs(filepath.Join(r.cfg.Logs, name+".log"))
 	if err != nil {
@@ -63,23 +62,27 @@ func (r *runner) startRiver(ctx context.Context, built riverBuild, connections i
 	if err := postgres.CreateDatabase(ctx, name); err != nil {
 		return nil, err
 	}
-	server, err := smtp.Start(smtp.Options{Rules: rules})
+	server, err := startMailServer(mail)
 	if err != nil {
 		return nil, err
 	}
 	p := &river{
-		mailServer: mailServer{server}, database: postgres.URL(name), guardian: r.stack.Guardian(),
+		mailServer: server, database: postgres.URL(name), guardian: r.stack.Guardian(),
 		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: burstClients}},
 		drop:   func(ctx context.Context) error { return dropDatabase(ctx, postgres.URL("postgres"), name) },
 	}
 	p.command = guardian.Command{
 		Path: built.binary, Env: []string{"POSTGRES_URL=" + p.database}, Stdout: log, Stderr: log,
-		Args: append([]string{"-smtp", server.Addr(), "-templates", built.templates, "-connections", strconv.Itoa(connections)}, args...),
+		Args: append([]string{"-smtp", server.smtpAddr(), "-templates", built.templates, "-connections", strconv.Itoa(connections)}, args...),
 	}
 	if err := p.start(ctx); err != nil {
 		return nil, errors.Join(err, p.stop(ctx))
 	}
 	return p, nil
+}
+
+func (r *runner) riverSender(built riverBuild, connections int, mail mailConfig) startSender {
+	return func(ctx context.Context) (sender, error) { return r.startRiver(ctx, built, connections, mail) }
 }
 
 var riverListens = regexp.MustCompile(`listening on (\S+)\n`)
@@ -155,15 +158,10 @@ func (p *river) stop(ctx context.Context) (err error) {
 	if p.process != nil {
 		err = p.process.Kill(ctx)
 	}
-	return errors.Join(err, p.server.Close(), p.drop(ctx))
+	return errors.Join(err, p.close(), p.drop(ctx))
 }
 
 // dropDatabase keeps the vacuum of one measurement out of the next.
 func dropDatabase(ctx context.Context, server, name string) error {
-	conn, err := pgx.Connect(ctx, server)
-	if err != nil {
-		return err
-	}
-	_, err = conn.Exec(ctx, "DROP DATABASE "+pgx.Identifier{name}.Sanitize()+" WITH (FORCE)")
-	return errors.Join(err, conn.Close(ctx))
+	return execute(ctx, server, "DROP DATABASE "+pgx.Identifier{name}.Sanitize()+" WITH (FORCE)")
 }

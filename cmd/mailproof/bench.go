@@ -61,7 +61,7 @@ Sections:
   backlog        tickets behind 50,000 marketing emails, with separate and shared lanes
   latency        tickets with separate and shared pools, where connections are scarce
   tickets        the throughput of tickets from a filled queue
-  peer           a campaign beside River, without kills and with them
+  peer           campaigns and monolithd's backlog beside River, and a campaign with kills
   requests       package send and POST /notifications beside River; needs only Postgres
   beside         tickets while a campaign's list is uploaded
   limits         tickets and marketing under a provider's rate limit
@@ -99,7 +99,7 @@ The last four run only when --only names them; --from also runs recovery.`,
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.only, "only", nil, "only these sections, separated by commas: "+strings.Join(benchmarks.Sections(), ",")+"; or required")
-	flags.StringSliceVar(&f.rows, "rows", nil, "only these rows of the section requests: "+strings.Join(benchmarks.RequestRows(), ","))
+	flags.StringSliceVar(&f.rows, "rows", nil, "only these rows of the sections requests and peer: "+strings.Join(benchmarks.Rows(), ","))
 	flags.BoolVar(&f.merge, "merge", false, "keep the document's sections that this run does not measure")
 	flags.BoolVar(&f.quick, "quick", false, "measure less of everything")
 	seedFlag(cmd, &f.seed, "generate the same arrivals as an earlier run (default: new ones)")
