@@ -87,6 +87,10 @@ type Attempt struct {
 	Subject  string   `json:"subject,omitempty"`   // of an SMS its text
 	// Invocation is the id that an AWS SDK gives to one call. Two requests that share it were repeated by the SDK itself.
 	Invocation string `json:"invocation,omitempty"`
+	// Route is the method and the path of a request to an API: "POST /email/batch".
+	Route string `json:"route,omitempty"`
+	// Batch: the reply to the request has a result for each email, so one can fail although the status is 200.
+	Batch bool `json:"batch,omitempty"`
 }
 
 // HTTP reports whether the attempt went to a provider's API, so that its Code is an HTTP status.

@@ -18,7 +18,7 @@ func (c *call) send() {
 		c.Subject = "key:" + c.key
 		c.Nth = c.s.engine.CountAttempt(c.Subject)
 	}
-	body, ok := c.Receive(Attempt{Transport: "resend", Key: c.rowKey(0)}, c.s.opt.MaxBody)
+	body, ok := c.Receive(Attempt{Transport: "resend", Key: c.rowKey(0), Batch: c.permissive()}, c.s.opt.MaxBody)
 	if !ok {
 		return
 	}
@@ -132,6 +132,11 @@ func (c *call) checkMails() *APIError {
 	return nil
 }
 
+// permissive reports whether the request is a batch in which an email can fail alone.
+func (c *call) permissive() bool {
+	return c.batch && c.R.Header.Get("X-Batch-Validation") == "permissive"
+}
+
 // leaveOut refuses one email of a permissive batch, which is answered with 200 all the same.
 func (c *call) leaveOut(m *mail, e *APIError) {
 	m.refused = e
@@ -140,7 +145,7 @@ func (c *call) leaveOut(m *mail, e *APIError) {
 
 // askEntries asks the rules about each email; false when the whole request was refused because of one.
 func (c *call) askEntries() bool {
-	permissive := c.batch && c.R.Header.Get("X-Batch-Validation") == "permissive"
+	permissive := c.permissive()
 	for _, m := range c.mails {
 		if m.refused != nil {
 			continue

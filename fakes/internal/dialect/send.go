@@ -97,6 +97,7 @@ func (r *request) complete(messages []*Message) *failure {
 // record gives each recipient a row, and tells the rules what they can match.
 func (r *request) record(s *send) {
 	r.messages, r.Test = s.messages, s.test
+	r.Update(func(a *ledger.Attempt) { a.Batch = s.batch })
 	for _, m := range s.messages {
 		email := ledger.Attempt{Key: ledger.Clip(m.Headers.Get(r.set.opt.KeyHeader)), Sender: bare(m.From), Subject: m.Title()}
 		if onBody := r.set.opt.OnBody; onBody != nil {

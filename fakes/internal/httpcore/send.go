@@ -21,6 +21,7 @@ func (c *Call) Receive(first ledger.Attempt, limit int64) (body []byte, ok bool)
 	}
 	first.Peer, _, _ = net.SplitHostPort(c.conn.RemoteAddr().String())
 	first.Session, first.Client, first.From, first.Stage = c.conn.id, c.Client, c.s.Fake.Now(), string(StageHeaders)
+	first.Route = ledger.Clip(c.R.Method + " " + c.R.URL.EscapedPath())
 	c.Rows = append(c.Rows, c.s.Ledger.Begin(first))
 	if c.Stop(c.At(StageHeaders)) {
 		return nil, false
