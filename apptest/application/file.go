@@ -116,6 +116,11 @@ type Program struct {
 	once    bool   // it is not started again after exit status 0
 }
 
+// SameCommand reports whether two programs have one command line, or are containers of one service.
+func (p Program) SameCommand(other Program) bool {
+	return p.service == other.service && strings.TrimSpace(p.Run) == strings.TrimSpace(other.Run)
+}
+
 // UnmarshalYAML also accepts the command alone.
 func (p *Program) UnmarshalYAML(n *yaml.Node) error {
 	*p = Program{Again: time.Second, Kill: true}
