@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"mime"
-	"mime/quotedprintable"
 	netmail "net/mail"
 	"strings"
 	"time"
@@ -25,7 +24,7 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 	}
 	sum := sha256.Sum256([]byte(in.DedupeKey))
 	id := hex.EncodeToString(sum[:16])
-	var w mimeWriter
+	w := mimeWriter{common: p.common}
 	w.Grow(1200 + (len(p.text)+len(p.markup))*5/4)
 	w.write("Auto-Submitted: auto-generated\r\n") // RFC 3834: no vacation replies
 	w.token("Date", in.Date.UTC().Format(time.RFC1123Z))
@@ -74,7 +73,10 @@ func (p parts) boundary(id string) string {
 	return "part-" + id
 }
 
-type mimeWriter struct{ bytes.Buffer }
+type mimeWriter struct {
+	bytes.Buffer
+	common encodedLines
+}
 
 func (w *mimeWriter) write(texts ...string) {
 	for _, text := range texts {
@@ -108,7 +110,5 @@ func (w *mimeWriter) folded(name, value string) {
 
 func (w *mimeWriter) part(mediaType, text string) {
 	w.write("Content-Transfer-Encoding: quoted-printable\r\nContent-Type: ", mediaType, "; charset=UTF-8\r\n\r\n")
-	encoder := quotedprintable.NewWriter(w)
-	_, _ = encoder.Write([]byte(text)) // a buffer cannot fail
-	_ = encoder.Close()
+	w.common.encode(&w.Buffer, text)
 }

@@ -97,6 +97,16 @@ type Rendering struct {
 	TrackingHeaders [][2]string
 	// UnsubscribeURL is the one that a marketing email was accepted with; empty: that of the renderer.
 	UnsubscribeURL string
+	// Unchecked marks a request that an application has written in its own transaction: see [Templates.Checked].
+	Unchecked bool
+
+	checked *checkedParts
+}
+
+// checkedParts are what the check of a request has rendered, and with which translation.
+type checkedParts struct {
+	parts
+	by *translation
 }
 
 // WantedLocale is the locale that the reader asked for, or "".
@@ -156,12 +166,27 @@ type parts struct {
 	extras
 
 	folderImages []folderImage // those whose marks markup may have
+	common       encodedLines
 }
 
 func (r *Renderer) parts(in Rendering) (parts, error) {
 	tr, err := r.templates.of(in.Channel).find(in.Template, in.WantedLocale())
 	if err != nil {
 		return parts{}, err
+	}
+	p, err := r.fill(tr, in)
+	p.folderImages = tr.images
+	if err == nil && in.ResendNote {
+		locale, _ := r.templates.of(in.Channel).Locale(in.Template, in.WantedLocale())
+		p = tr.withNote(p, locale)
+	}
+	return p, err
+}
+
+// fill executes the template, unless the check of the request has done so.
+func (r *Renderer) fill(tr *translation, in Rendering) (p parts, err error) {
+	if in.checked != nil && in.checked.by == tr {
+		return in.checked.parts, nil
 	}
 	var unsubscribe string
 	if r.templates.of(in.Channel).isCampaign(in.Template) {
@@ -174,16 +199,11 @@ func (r *Renderer) parts(in Rendering) (parts, error) {
 	if err != nil {
 		return parts{}, fmt.Errorf("template %s: %w", in.Template, err)
 	}
-	p, err := r.execute(tr, fields, in.DedupeKey)
+	p, err = r.execute(tr, fields, in.DedupeKey)
 	if err != nil && in.Channel == contract.SMS && in.Template == contract.TemplateTicketConfirmed {
 		p, err = r.executeShortened(tr, in, err)
 	}
 	p.name, p.unsubscribe = name, unsubscribe
-	p.folderImages = tr.images
-	if err == nil && in.ResendNote {
-		locale, _ := r.templates.of(in.Channel).Locale(in.Template, in.WantedLocale())
-		p = tr.withNote(p, locale)
-	}
 	return p, err
 }
 

@@ -15,33 +15,45 @@ import (
 // Channel, Template, Locale, Fields, Name, ReplyTo and Attachments. The error names the field, and no recipient.
 // It is a [TemplateMismatchError] if other templates might accept the message.
 func (t *Templates) CheckRequest(in Rendering) error {
+	_, err := t.checkRequest(in)
+	return err
+}
+
+// Checked is [Templates.CheckRequest] for a message that is rendered next. The result keeps the texts that the check
+// has made, so its Fields must not be changed.
+func (t *Templates) Checked(in Rendering) (_ Rendering, err error) {
+	in.checked, err = t.checkRequest(in)
+	return in, err
+}
+
+func (t *Templates) checkRequest(in Rendering) (*checkedParts, error) {
 	in.To = in.recipient()
 	if err := in.checkRecipient(); err != nil {
-		return fmt.Errorf("to: %w", err)
+		return nil, fmt.Errorf("to: %w", err)
 	}
 	switch {
-	case len(t.of(in.Channel).Locales(in.Template)) == 0:
-		return &TemplateMismatchError{t.noSuchRequest(in)}
+	case len(t.of(in.Channel).all()[in.Template]) == 0:
+		return nil, &TemplateMismatchError{t.noSuchRequest(in)}
 	case in.Template == contract.TemplateTicketConfirmed:
-		return fmt.Errorf("template %s is for bookings; use one of your own", in.Template)
+		return nil, fmt.Errorf("template %s is for bookings; use one of your own", in.Template)
 	case t.of(in.Channel).isCampaign(in.Template):
-		return fmt.Errorf("template %s shows {{.%s}}, so only a campaign may use it", in.Template, fieldUnsubscribe)
+		return nil, fmt.Errorf("template %s shows {{.%s}}, so only a campaign may use it", in.Template, fieldUnsubscribe)
 	}
 	x, err := in.extras()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := address.CheckCharacters(x.replyTo.address); err != nil {
-		return fmt.Errorf("reply_to: %w: %w", ErrAddress, err)
+		return nil, fmt.Errorf("reply_to: %w: %w", ErrAddress, err)
 	}
 	p, err := t.check(in.Channel, in.Template, in.Locale, in.Fields)
 	if err != nil {
-		return &TemplateMismatchError{t.of(in.Channel).withoutFolder(in.Template, err)}
+		return nil, &TemplateMismatchError{t.of(in.Channel).withoutFolder(in.Template, err)}
 	}
 	if err := checkImages(x.files, p.markup); err != nil {
-		return &TemplateMismatchError{err}
+		return nil, &TemplateMismatchError{err}
 	}
-	return nil
+	return p, nil
 }
 
 // noSuchRequest suggests only the templates that a request may use.

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
+	"mailproof/system/mail"
 )
 
 func TestOnlyTextIsPrinted(t *testing.T) {
@@ -53,4 +54,26 @@ func TestARefusedRequestNamesItsMistake(t *testing.T) {
 	require.ErrorContains(t, templates.CheckRequest(in), "without the person's name")
 	in.To = "anna@example,test"
 	require.ErrorContains(t, templates.CheckRequest(in), "','")
+}
+
+func TestACheckedRequestIsRenderedAsAnyOther(t *testing.T) {
+	t.Parallel()
+	own := files{"reset.en.txt": textFile("s", "Code {{.code}}"), "reset.en.html": "<p>{{.code}}</p>", "reset.en.sms": "Code {{.code}}"}.renderer(t)
+	other := files{"reset.en.txt": textFile("s", "PIN {{.code}}"), "reset.en.sms": "PIN {{.code}}"}.renderer(t)
+	email := reset(`{"code":"1234"}`)
+	again := email
+	again.ResendNote = true
+	again.Name = "Bob"
+	again.Attachments = []contract.Attachment{{Filename: "a.pdf", Content: []byte("content")}}
+	for _, in := range []mail.Rendering{email, again, asSMS(email)} {
+		checked, err := own.Templates().Checked(in)
+		require.NoError(t, err)
+		for _, r := range []*mail.Renderer{own, other} {
+			want, err := r.Render(in)
+			require.NoError(t, err)
+			got, err := r.Render(checked)
+			require.NoError(t, err)
+			require.Equal(t, want, got)
+		}
+	}
 }

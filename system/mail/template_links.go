@@ -37,9 +37,7 @@ var (
 	}
 	// goodStart is a scheme, the beginning of one, or a place in the email.
 	goodStart = regexp.MustCompile(`^(#|[A-Za-z][A-Za-z0-9+.-]*(:|&#58;)|[A-Za-z]+\x00)`)
-	// schemeless is for a value that has passed the filter of html/template.
-	schemeless = regexp.MustCompile(`^$|^[^:#/]*/|^[^:#]+(#|$)`)
-	urlOpens   = regexp.MustCompile(`(?i)(\s(href|src|srcset|background|poster)` + valueOpens + `|` + cssImageOpens + `)$`)
+	urlOpens  = regexp.MustCompile(`(?i)(\s(href|src|srcset|background|poster)` + valueOpens + `|` + cssImageOpens + `)$`)
 	// queryParameter ends the text before a value in a query.
 	queryParameter = regexp.MustCompile(`[?&][\w.-]+=$`)
 	// pathSegment ends the text before a value in a path.
@@ -48,6 +46,12 @@ var (
 	// imagePath begins a text.
 	imagePath = regexp.MustCompile(`(?i)^\s*[^\s"':#<>]+\.(png|jpe?g|gif)\b`)
 )
+
+// isSchemeless is for a value that has passed the filter of html/template. A place in the email, as in #top, needs no scheme.
+func isSchemeless(link string) bool {
+	at := strings.IndexAny(link, ":/#")
+	return at < 0 || link[at] == '/' || (link[at] == '#' && at > 0)
+}
 
 // linksWithoutScheme checks the links and images whose URLs begin in the [literalText] of an HTML file.
 func linksWithoutScheme(f templateFile, text string) (problems []string) {
@@ -204,7 +208,7 @@ func (r rules) isUnencoded(value any) bool {
 	if r.plusIsSpace {
 		text = inPath(text)
 	}
-	return querySyntax.MatchString(text)
+	return hasQuerySyntax(text)
 }
 
 // spoilsLink reports that printf puts an unencoded value into a query. The format must fit its values.

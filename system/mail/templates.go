@@ -329,26 +329,40 @@ func (t *Templates) Check(name, locale string, data contract.Fields) error {
 }
 
 // check allows the fields of both channels, so that the same data fits the email and the SMS of one name.
-func (t *Templates) check(c contract.Channel, name, locale string, data contract.Fields) (parts, error) {
+func (t *Templates) check(c contract.Channel, name, locale string, data contract.Fields) (*checkedParts, error) {
 	tr, err := t.of(c).find(name, locale)
 	if err != nil {
-		return parts{}, err
+		return nil, err
 	}
 	fields, err := decodeFields(data)
 	if err != nil {
-		return parts{}, err
+		return nil, err
 	}
 	p, err := tr.execute(fields)
-	known := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Fields(name), t.SMS().Fields(name)))))
-	for _, field := range slices.Sorted(maps.Keys(fields)) {
-		if slices.Contains(known, field) || slices.ContainsFunc(tr.files, func(f parsedFile) bool { return f.readsAll }) {
-			continue
-		}
-		unknown := fmt.Errorf("template %s has no field %.100q; it has: %s", name, field, cmp.Or(strings.Join(known, ", "), "none"))
-		if err != nil { // a misspelt field is both
-			return parts{}, fmt.Errorf("%w. Also: %w", unknown, err)
-		}
-		return parts{}, unknown
+	unknown := t.checkFieldsAreKnown(name, tr, fields)
+	if unknown != nil && err != nil { // a misspelt field is both
+		return nil, fmt.Errorf("%w. Also: %w", unknown, err)
 	}
-	return p, err
+	return &checkedParts{p, tr}, cmp.Or(unknown, err)
+}
+
+// checkFieldsAreKnown names the first field that no locale of the template reads.
+func (t *Templates) checkFieldsAreKnown(name string, tr *translation, fields map[string]any) error {
+	var unread []string
+	for field := range fields {
+		if !slices.ContainsFunc(tr.files, func(f parsedFile) bool { return f.readsAll || f.fields[field] != "" }) {
+			unread = append(unread, field)
+		}
+	}
+	if len(unread) == 0 {
+		return nil
+	}
+	slices.Sort(unread)
+	known := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Fields(name), t.SMS().Fields(name)))))
+	for _, field := range unread {
+		if !slices.Contains(known, field) {
+			return fmt.Errorf("template %s has no field %.100q; it has: %s", name, field, cmp.Or(strings.Join(known, ", "), "none"))
+		}
+	}
+	return nil
 }

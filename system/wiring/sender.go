@@ -11,6 +11,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/suppressions"
+	"mailproof/system/intake/request"
 	"mailproof/system/mail"
 	"mailproof/system/outcome/bounce"
 	"mailproof/system/sending/accounts"
@@ -73,11 +74,11 @@ func (s Settings) LoadTemplates() (*mail.Templates, error) {
 }
 
 // Render returns the function that makes an email's bytes from its row.
-func (s Settings) Render(r *mail.Renderer, bounces *bounce.Service) func(delivery.Row) ([]byte, error) {
+func (s Settings) Render(r *mail.Renderer, requests *request.Service, bounces *bounce.Service) func(delivery.Row) ([]byte, error) {
 	if s.OverResend() {
-		return worker.Renderer(r.RenderResend)
+		return worker.Renderer(requests.Checking(r.RenderResend))
 	}
-	return bounces.Renderer(r.Render)
+	return bounces.Renderer(requests.Checking(r.Render))
 }
 
 // MessageIDs returns that of each row, or "" if it is not known. Resend chooses its own.

@@ -1,31 +1,32 @@
 package request
 
 import (
-	"encoding/json"
+	"cmp"
 	"errors"
-	"fmt"
 	"strings"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/mail"
+	"mailproof/system/sending/worker"
 )
 
-// Checking returns a function that renders a row as render does. It first applies the checks of a POST to a request
+// Checking returns a function that renders as render does. It first applies the checks of a POST to a request
 // that an application has written in its own transaction.
-func (s *Service) Checking(render func(delivery.Row) ([]byte, error)) func(delivery.Row) ([]byte, error) {
-	return func(row delivery.Row) ([]byte, error) {
-		if !row.Unchecked || !contract.IsRequestKey(row.DedupeKey) {
-			return render(row)
+func (s *Service) Checking(render func(mail.Rendering) (mail.Message, error)) func(mail.Rendering) (mail.Message, error) {
+	return func(in mail.Rendering) (mail.Message, error) {
+		if !in.Unchecked {
+			return render(in)
 		}
-		if err := s.checkRow(row); err != nil {
+		in, err := s.checked(in)
+		if err != nil {
 			if !isTemplateMismatch(err) { // else an [Admission] decides, and counts it
 				s.cfg.Metrics.Request(outcomeInvalid)
 			}
-			return nil, err
+			return mail.Message{}, err
 		}
 		s.cfg.Metrics.Request(outcomeAccepted)
-		return render(row)
+		return render(in)
 	}
 }
 
@@ -36,17 +37,23 @@ func isTemplateMismatch(err error) bool {
 
 // checkRow returns why a POST of the row's request would be refused. The claim and the sweeper look after its expiry.
 func (s *Service) checkRow(row delivery.Row) error {
-	var p contract.RequestPayload
-	if err := json.Unmarshal(row.Payload, &p); err != nil {
-		return fmt.Errorf("payload: %w", err)
-	}
-	key, _, _ := strings.Cut(strings.TrimPrefix(row.DedupeKey, contract.RequestKey("")), ":resend:")
-	r := contract.Request{
-		Key: key, To: row.Recipient, Channel: row.Channel, Attachments: row.Attachments,
-		Template: p.Template, Data: p.Data, Locale: p.Recipient.Locale, Name: p.Name, ReplyTo: p.ReplyTo,
-	}
-	if err := r.Validate(); err != nil {
+	in, err := worker.RenderingOf(row)
+	if err != nil {
 		return err
 	}
-	return s.check(r)
+	_, err = s.checked(in)
+	return err
+}
+
+// checked is [mail.Templates.Checked] with the other checks of a POST.
+func (s *Service) checked(in mail.Rendering) (mail.Rendering, error) {
+	key, _, _ := strings.Cut(strings.TrimPrefix(in.DedupeKey, contract.RequestKey("")), ":resend:")
+	r := contract.Request{
+		Key: key, To: in.To, Channel: in.Channel, Attachments: in.Attachments,
+		Template: in.Template, Data: in.Fields, Locale: in.Locale, Name: in.Name, ReplyTo: in.ReplyTo,
+	}
+	if err := cmp.Or(r.Validate(), s.checkChannel(r.Channel)); err != nil {
+		return in, err
+	}
+	return s.cfg.Templates.Checked(in)
 }

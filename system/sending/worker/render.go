@@ -13,21 +13,30 @@ import (
 // rendering of a row whose bytes were not stored in time gives the same email.
 func Renderer(render func(mail.Rendering) (mail.Message, error)) func(delivery.Row) ([]byte, error) {
 	return func(row delivery.Row) ([]byte, error) {
-		in, err := renderingOf(row)
+		in, err := RenderingOf(row)
 		if err != nil {
-			return nil, fmt.Errorf("payload of %s: %w", row.DedupeKey, err)
+			return nil, err
 		}
 		m, err := render(in)
 		return m.Bytes, err
 	}
 }
 
-// renderingOf decodes a row's payload according to its type.
-func renderingOf(row delivery.Row) (mail.Rendering, error) {
+// RenderingOf decodes a row's payload according to its type.
+func RenderingOf(row delivery.Row) (mail.Rendering, error) {
+	in, err := decodeRow(row)
+	if err != nil {
+		return in, fmt.Errorf("payload of %s: %w", row.DedupeKey, err)
+	}
+	return in, nil
+}
+
+func decodeRow(row delivery.Row) (mail.Rendering, error) {
 	in := mail.Rendering{
 		Template: contract.TemplateTicketConfirmed, DedupeKey: row.DedupeKey, BookingID: row.BookingID, To: row.Recipient, Date: row.CreatedAt,
 		Channel:    row.Channel,
 		ResendNote: row.HasResendNote(),
+		Unchecked:  row.Unchecked && contract.IsRequestKey(row.DedupeKey),
 	}
 	if row.FirstClaimedAt != nil {
 		in.Date = *row.FirstClaimedAt

@@ -28,11 +28,11 @@ func TestARequestIsNotRenderedWithoutItsAttachments(t *testing.T) {
 	payload, err := json.Marshal(stored)
 	require.NoError(t, err)
 	row := delivery.Row{DedupeKey: contract.RequestKey(r.Key), Type: r.Type(), Payload: payload}
-	_, err = renderingOf(row)
+	_, err = RenderingOf(row)
 	require.ErrorContains(t, err, "0 of its 1 attachments")
 
 	row.Attachments = r.Attachments
-	in, err := renderingOf(row)
+	in, err := RenderingOf(row)
 	require.NoError(t, err)
 	require.Equal(t, []string{"invoice", "de", `{"total":"19.90"}`}, []string{in.Template, in.Locale, string(in.Fields)})
 	require.Equal(t, r.Attachments, in.Attachments)
