@@ -84,6 +84,11 @@ type Command struct {
 	// StopSignal asks the process to end by itself at the end of the run; 0
 	// means that SIGKILL will do.
 	StopSignal syscall.Signal
+	// NewPIDNamespace makes it the first process of one. The kernel ends all others there with it.
+	NewPIDNamespace bool
+	// PIDNamespace is the path of one to start it in, whose first process this guardian has started. It is the
+	// guardian's child all the same, but its orphans go to that process.
+	PIDNamespace string
 	// Name is how an error of [Guardian.Run] calls it; "" is the program with its arguments.
 	Name string
 }

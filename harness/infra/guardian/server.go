@@ -171,7 +171,7 @@ func fork(c Command) (*child, error) {
 	if attr.Env == nil {
 		attr.Env = []string{} // nil would mean this process' own
 	}
-	pid, err := syscall.ForkExec(c.Path, append([]string{c.Path}, c.Args...), attr)
+	pid, err := forkExec(c, attr)
 	if err != nil {
 		return nil, err
 	}
@@ -180,6 +180,18 @@ func fork(c Command) (*child, error) {
 		return nil, err
 	}
 	return &child{Identity: identityOf(s), stop: c.StopSignal, done: make(chan struct{})}, nil
+}
+
+func forkExec(c Command, attr *syscall.ProcAttr) (pid int, err error) {
+	start := func() (int, error) { return syscall.ForkExec(c.Path, append([]string{c.Path}, c.Args...), attr) }
+	if c.NewPIDNamespace {
+		attr.Sys.Cloneflags = syscall.CLONE_NEWPID
+	}
+	if c.PIDNamespace == "" {
+		return start()
+	}
+	attr.Sys.Pdeathsig = 0 // it would come at once; the first process of the namespace has it
+	return inPIDNamespace(c.PIDNamespace, start)
 }
 
 func standardFiles(c Command) ([]*os.File, error) {
