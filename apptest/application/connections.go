@@ -21,7 +21,7 @@ type Connection struct {
 	// Process has opened it. It is "" if that is not known, and for a Command: a program that is no process of the file.
 	Process string `json:"process,omitempty"`
 	Command bool   `json:"command,omitempty"`
-	// Child is the PID of the process's child that has opened it, 0 for the process itself.
+	// Child is the PID of the process's child that has opened it, as the application sees it; 0 for the process itself.
 	Child int           `json:"child,omitempty"`
 	Lines []ledger.Line `json:"lines,omitempty"`
 }
@@ -59,7 +59,7 @@ func (s *System) noteConnection(session int64, peer string) {
 		return
 	}
 	p, child := s.Owner(peer)
-	c := &Connection{Session: session, Child: child}
+	c := &Connection{Session: session, Child: pidInRun(child)}
 	if p != nil {
 		c.Process = p.Name()
 	} else {

@@ -116,11 +116,6 @@ func (s *System) inSandbox(c guardian.Command) guardian.Command {
 	return c
 }
 
-// leftovers lists the processes that the file's commands have left.
-func (s *System) leftovers() []int {
-	return snapshot.Leftovers(s.guardian.PID(), s.sandbox.MountNamespace())
-}
-
 // TempDir is a folder in which the commands see the files that the caller makes.
 func (s *System) TempDir() string {
 	if s.scratch == "" {

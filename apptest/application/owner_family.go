@@ -19,7 +19,7 @@ import (
 // families returns for each root that runs the process itself, and then all that it has started.
 //
 // One whose parent has ended, as after the double fork of a daemon, is a child of the guardian, like
-// the root. It is known by the root's session, or by the root's own mount namespace.
+// the root, or of the sandbox's init. It is known by the root's session, or by the root's own mount namespace.
 func families(roots ...int) map[int][]procfs.ProcStat {
 	all, _ := procfs.AllProcs() // without the list, no process is found
 	children, found := map[int][]procfs.ProcStat{}, map[int][]procfs.ProcStat{}
@@ -34,7 +34,7 @@ func families(roots ...int) map[int][]procfs.ProcStat {
 	for pid, family := range found {
 		root, mounts := family[0], mountsOf(pid)
 		own := mounts != "" && mounts != mountsOf(os.Getpid()) && !sandbox.Entering(root.Comm)
-		for _, orphan := range children[root.PPID] {
+		for _, orphan := range adopted(children, root.PPID) {
 			if orphan.PID != pid && (orphan.Session == pid || own && mountsOf(orphan.PID) == mounts) {
 				family = append(family, orphan)
 			}
@@ -45,6 +45,32 @@ func families(roots ...int) map[int][]procfs.ProcStat {
 		found[pid] = family
 	}
 	return found
+}
+
+// adopted returns the children of a guardian, and those of its sandboxes' inits.
+func adopted(children map[int][]procfs.ProcStat, guardianPID int) []procfs.ProcStat {
+	all := slices.Clone(children[guardianPID])
+	for _, child := range children[guardianPID] {
+		if child.Comm == sandbox.InitName {
+			all = append(all, children[child.PID]...)
+		}
+	}
+	return all
+}
+
+// hasOrphans reports whether a command that has ended has left a process running.
+func hasOrphans(commands *sandbox.Commands) bool {
+	first := commands.Init()
+	return slices.ContainsFunc(families(first)[first], func(s procfs.ProcStat) bool { return s.PID != first && !guardian.Ended(s.PID) })
+}
+
+// pidInRun is the pid by which the application, and so its logs, know a process.
+func pidInRun(pid int) int {
+	p, _ := procfs.NewProc(pid)
+	if status, err := p.NewStatus(); err == nil && len(status.NSpids) > 1 {
+		return int(status.NSpids[1])
+	}
+	return pid
 }
 
 // mountsOf names the mount namespace of a process, "" if that cannot be read.

@@ -182,7 +182,7 @@ func (s *System) saveSnapshot(ctx context.Context, used trace.Result, began time
 	v := &saving{began: began, expires: time.Now().Add(snapshot.MaxAge), own: s.ownTexts()}
 	files := s.filesUsed(used.Paths, began)
 	v.doubtIf(len(s.SMTP.Ledger())+len(s.Resend.Ledger()) > 0, "it sends email")
-	v.doubtIf(len(s.leftovers()) > 0, "a process was left running")
+	v.doubtIf(hasOrphans(s.commands), "a process was left running")
 	v.doubtIf(setGlobal.MatchString(s.file.Prepare), "it configures MySQL")
 	v.doubtIf(files.socket != "", "it connects to "+files.socket)
 	for _, b := range s.brokers {

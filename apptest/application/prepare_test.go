@@ -109,9 +109,7 @@ func TestOnlyWhatPrepareDidTurnsItsSnapshotOff(t *testing.T) {
 			first, second := runOnce(t, m, f, "cat pid; "+c.run), runOnce(t, m, f, "cat pid; "+c.run)
 			require.Equal(t, c.why == "", first == second, "prepare ran once: %s", m.Snapshots.WhyNot)
 			require.Contains(t, m.Snapshots.WhyNot, c.why)
-			if c.why == "" {
-				require.Empty(t, snapshot.Leftovers(m.guardian.PID(), ""))
-			}
+			require.Empty(t, childrenOf(t, m.guardian.PID()), "nothing outlasts its run")
 		})
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"mailproof/apptest/application/internal/dns"
@@ -61,9 +60,10 @@ type System struct {
 	userOverlay  bool   // folder is an overlay with [userOptions]
 	noXattrs     bool   // see [overlayOptions]
 	mounts       []string
-	sandbox      *sandbox.Sandbox // nil without [Isolate]
-	shared       []string         // the real paths of [File.Share]
-	certificates string           // folder of the files that trust names
+	sandbox      *sandbox.Sandbox  // nil without [Isolate]
+	commands     *sandbox.Commands // the same
+	shared       []string          // the real paths of [File.Share]
+	certificates string            // folder of the files that trust names
 	trust        map[string]string
 	names        *dns.Server // nil if no host name leads to the fakes
 	strays       *strays
@@ -152,6 +152,12 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 		services, err = s.startServices(ctx, name)
 		if err != nil {
 			return s, err
+		}
+	}
+	if s.sandbox != nil { // after the services, so that no command gets one of their pids
+		s.commands, err = s.sandbox.StartCommands(ctx, s.guardian)
+		if err != nil {
+			return s, fmt.Errorf("hide the machine's processes: %w", err)
 		}
 	}
 	own = false
@@ -250,10 +256,8 @@ func (s *System) program(name, line string) guardian.Command {
 // shell returns the command that runs a line of the file. Every such line must go through it.
 func (s *System) shell(name, line string) guardian.Command {
 	c := s.ownShell(name, line)
-	if s.sandbox != nil {
-		words := s.sandbox.Command("/bin/sh", "-c", `cd "$0" && exec /bin/sh -c "$1"`, s.file.Dir, line)
-		c.Path = words[0]
-		c.Args = words[1:]
+	if s.commands != nil {
+		c = s.commands.Enclose(c, "/bin/sh", "-c", `cd "$0" && exec /bin/sh -c "$1"`, s.file.Dir, line)
 		c.Name = "sh -c " + line
 	}
 	return c
@@ -368,15 +372,7 @@ func (s *System) Close(ctx context.Context) error {
 	for _, p := range s.Processes() {
 		errs = append(errs, p.stop(ctx))
 	}
-	if s.saves || s.restored { // what is left would reach the next run, which has the same ports
-		for _, pid := range s.leftovers() {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
-			for ctx.Err() == nil && !guardian.Ended(pid) {
-				time.Sleep(time.Millisecond)
-			}
-		}
-	}
-	errs = append(errs, s.watch.close())
+	errs = append(errs, s.commands.Close(ctx), s.watch.close())
 	if s.services != nil {
 		errs = append(errs, s.services(ctx))
 	}

@@ -4,12 +4,8 @@ package snapshot
 
 import (
 	"bytes"
-	"fmt"
-	"os"
 	"strings"
 	"time"
-
-	"github.com/prometheus/procfs"
 )
 
 // Soon is how far ahead a stored time may pass during a test. Later runs would find it expired.
@@ -42,23 +38,4 @@ func Deadlines(data []byte, began, now time.Time) (found []time.Time) {
 		}
 	}
 	return found
-}
-
-// Leftovers lists the descendants of a guardian that belong to an application's commands. Unlike
-// the services, these have mounts of their own: neither those of this process, nor the namespace ofServices.
-func Leftovers(guardian int, ofServices string) (pids []int) {
-	all, _ := procfs.AllProcs()
-	children := map[int][]int{}
-	for _, p := range all {
-		if stat, err := p.Stat(); err == nil && stat.State != "Z" {
-			children[stat.PPID] = append(children[stat.PPID], p.PID)
-		}
-	}
-	own, _ := os.Readlink("/proc/self/ns/mnt")
-	for next := children[guardian]; len(next) > 0; next = append(next[1:], children[next[0]]...) {
-		if its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", next[0])); err == nil && its != own && its != ofServices {
-			pids = append(pids, next[0])
-		}
-	}
-	return pids
 }

@@ -7,12 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/infra/guardian"
@@ -25,7 +25,7 @@ within: 1h
 workload: |
   case $(readlink /proc/$$/fd/1) in */no-fault*) printf 'Subject: Order\n\nThanks\n' | sendmail -f shop@example.com a@example.com; exit;; esac
   touch %q/$$
-  echo $$ $(readlink /proc/self/ns/net)
+  echo $(readlink /proc/self/ns/pid /proc/self/ns/net)
   exec sleep 3600
 `
 
@@ -38,6 +38,20 @@ func stuckWorkloads(dir string) (places []string) {
 		}
 	}
 	return places
+}
+
+// processesIn lists those of a PID namespace.
+func processesIn(t *testing.T, namespace string) (pids []int) {
+	t.Helper()
+	all, err := procfs.AllProcs()
+	require.NoError(t, err)
+	for _, p := range all {
+		if its, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", p.PID)); its == namespace {
+			pids = append(pids, p.PID)
+		}
+	}
+	require.NotEmpty(t, pids)
+	return pids
 }
 
 func TestJobsAreSeparateAndEndWithTheTest(t *testing.T) {
@@ -66,19 +80,21 @@ func TestJobsAreSeparateAndEndWithTheTest(t *testing.T) {
 					places = stuckWorkloads(dir)
 				}
 			}
+			networks := map[string]bool{}
+			var processes []int
+			for _, place := range places {
+				pids, network, _ := strings.Cut(place, " ")
+				processes = append(processes, processesIn(t, pids)...)
+				networks[network] = true
+			}
+			require.Len(t, networks, 2)
 			require.NoError(t, cmd.Process.Signal(signal))
 			require.Error(t, <-ended)
 			require.Equal(t, code, cmd.ProcessState.ExitCode(), said.String())
 
-			networks := map[string]bool{}
-			for _, place := range places {
-				word, network, _ := strings.Cut(place, " ")
-				pid, err := strconv.Atoi(word)
-				require.NoError(t, err)
+			for _, pid := range processes {
 				require.True(t, guardian.Ended(pid), "a process is left")
-				networks[network] = true
 			}
-			require.Len(t, networks, 2)
 			left, err := os.ReadDir(elsewhere)
 			require.NoError(t, err)
 			require.Empty(t, left, "each job has temporary folders of its own")

@@ -17,7 +17,7 @@ var deviceLinks = map[string]string{
 	"/dev/fd": "/proc/self/fd", "/dev/stdin": "/proc/self/fd/0", "/dev/stdout": "/proc/self/fd/1", "/dev/stderr": "/proc/self/fd/2", "/dev/ptmx": "pts/ptmx",
 }
 
-// showKernel shows /proc, /sys and /dev. The kernel's settings are read-only.
+// showKernel shows /proc, /sys and /dev. The kernel's settings are read-only. For the commands, see [replaceProc].
 func (s *Sandbox) showKernel() error {
 	for _, dir := range []string{"/proc", "/sys"} {
 		if err := s.bind(Bind{Source: dir, Target: dir}); err != nil && !errors.Is(err, fs.ErrNotExist) {

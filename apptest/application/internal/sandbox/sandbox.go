@@ -4,6 +4,8 @@
 // machine's files at their usual paths, each mount behind an overlay. So a write ends with the run, and
 // a socket or a named pipe leads to no program of the machine, because the kernel finds those by their inode.
 //
+// The commands have processes of their own too: see [Commands].
+//
 // Where the kernel refuses an overlay, see [Sandbox.rebuild] and [Sandbox.showReadOnly].
 //
 // It guards against mistakes. A command that is out to leave it can.
@@ -54,7 +56,7 @@ type Sandbox struct {
 	copied     int64           // bytes of the machine's files
 	layers     map[string]bool // the folders of Changes that are in use
 	root       *os.Root
-	namespaces map[string]*os.File // by the option of nsenter
+	namespaces namespaces
 
 	mu     sync.Mutex // for what a decoy has seen
 	closed bool
@@ -62,7 +64,7 @@ type Sandbox struct {
 
 // New prepares a sandbox in which no socket of the machine answers, except those at or below shared.
 func New(c Config, shared []string) (*Sandbox, error) {
-	s := &Sandbox{Config: c, layers: map[string]bool{}, namespaces: map[string]*os.File{}}
+	s := &Sandbox{Config: c, layers: map[string]bool{}, namespaces: namespaces{}}
 	for _, dir := range []string{s.Additions("/"), s.target("/"), s.decoyDir(), s.Changes, s.Work} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return s, err
@@ -103,12 +105,8 @@ func (s *Sandbox) build() error {
 	if err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS); err != nil {
 		return os.NewSyscallError("unshare", err)
 	}
-	for option, name := range map[string]string{"mount": "mnt", "ipc": "ipc", "uts": "uts"} {
-		file, err := os.Open("/proc/thread-self/ns/" + name)
-		if err != nil {
-			return err
-		}
-		s.namespaces[option] = file
+	if err := s.namespaces.open("/proc/thread-self/ns/"); err != nil {
+		return err
 	}
 	root := s.target("/")
 	if err := errors.Join(s.showFolder("/"), s.showKernel()); err != nil {
@@ -162,32 +160,8 @@ func onSpareThread(do func() error) error {
 	return <-done
 }
 
-// Command returns the words that run a command in the sandbox. Each gets a mount namespace of its own, by which
-// its descendants are known.
-func (s *Sandbox) Command(words ...string) []string {
-	return slices.Concat(s.Enter(), []string{"/usr/bin/unshare", "--mount"}, words)
-}
-
-// Enter returns the words that run a command in the sandbox's own [Sandbox.MountNamespace]. Options of nsenter may follow.
-func (s *Sandbox) Enter() []string {
-	enter := []string{"/usr/bin/nsenter"}
-	for option, file := range s.namespaces {
-		enter = append(enter, fmt.Sprintf("--%s=/proc/%d/fd/%d", option, os.Getpid(), file.Fd()))
-	}
-	return enter
-}
-
-// MountNamespace names it as /proc does. It is "" if s is nil or not built.
-func (s *Sandbox) MountNamespace() string {
-	if s == nil || s.namespaces["mount"] == nil {
-		return ""
-	}
-	name, _ := os.Readlink(DescriptorPath(int(s.namespaces["mount"].Fd())))
-	return name
-}
-
-// Entering reports whether a process with this name is a [Sandbox.Command] that may not have its own namespace yet.
-func Entering(name string) bool { return name == "nsenter" || name == "unshare" }
+// Enter returns the words that run a server in the sandbox, among the machine's processes. Options of nsenter may follow.
+func (s *Sandbox) Enter() []string { return s.namespaces.enter() }
 
 // Readlink reads a link as the commands see it. The folders above it must be no links.
 func (s *Sandbox) Readlink(path string) (string, error) { return s.root.Readlink("." + path) }
@@ -204,9 +178,7 @@ func (s *Sandbox) Close() (err error) {
 	for _, d := range s.decoys {
 		err = errors.Join(err, d.socket.Close())
 	}
-	for _, file := range s.namespaces {
-		err = errors.Join(err, file.Close())
-	}
+	err = errors.Join(err, s.namespaces.close())
 	if s.root != nil {
 		err = errors.Join(err, s.root.Close())
 	}
