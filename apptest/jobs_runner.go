@@ -193,7 +193,7 @@ func startJob(settings jobSettings) (*job, error) {
 	cmd.Stderr, cmd.ExtraFiles = os.Stderr, []*os.File{itsTasks, itsOutcomes}
 	cmd.SysProcAttr.Setpgid = true // Ctrl-C reaches only this process, which then ends the jobs
 	if err := cmd.Start(); err != nil {
-		return nil, errors.Join(noIsolation(err), tasks.Close(), outcomes.Close())
+		return nil, errors.Join(application.NoIsolation(err), tasks.Close(), outcomes.Close())
 	}
 	return &job{cmd: cmd, tasks: tasks, outcomes: outcomes, decoder: json.NewDecoder(outcomes)}, nil
 }
@@ -293,7 +293,7 @@ func enterJob(configure func(dir string, seed uint64) (Config, error)) (*localRu
 		return nil, err
 	}
 	if _, _, err := application.Isolate(); err != nil {
-		return nil, noIsolation(err)
+		return nil, application.NoIsolation(err)
 	}
 	return &localRunner{config: c, services: settings.Services, beside: settings.Beside}, nil
 }

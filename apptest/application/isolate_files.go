@@ -3,6 +3,8 @@
 package application
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -10,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"mailproof/apptest/application/internal/sandbox"
 	"mailproof/apptest/snapshot"
@@ -94,10 +97,26 @@ func (s *System) buildSandbox() error {
 	for _, path := range realPaths(readable...) {
 		binds = append(binds, sandbox.Bind{Source: path, Target: path, ReadOnly: true})
 	}
-	if err := s.sandbox.Build(binds); err != nil {
+	err = s.sandbox.Build(binds)
+	if errors.Is(err, syscall.EPERM) {
+		return forbidden("files", err)
+	}
+	if err != nil {
 		return fmt.Errorf("protect the machine's files from changes: %w", err)
 	}
 	return nil
+}
+
+// hideProcesses lets the commands see only each other.
+func (s *System) hideProcesses(ctx context.Context) (err error) {
+	if s.sandbox == nil {
+		return nil
+	}
+	s.commands, err = s.sandbox.StartCommands(ctx, s.guardian)
+	if err != nil && ctx.Err() == nil {
+		return forbidden("processes", err)
+	}
+	return err
 }
 
 // inSandbox lets a database server see the files that the commands see. A client can make it read and write them, as with COPY.

@@ -256,7 +256,7 @@ func TestFoldersOfTheKernelAreTheRunsOwn(t *testing.T) {
 	require.NoError(t, err)
 	for command, want := range map[string]string{
 		"echo $(ls /proc/self/fd)":                         "0 1 2 3",
-		"echo $(ls /dev)":                                  "fd full null ptmx pts random shm stderr stdin stdout tty urandom zero",
+		"echo $(ls /../dev)":                               "fd full null ptmx pts random shm stderr stdin stdout tty urandom zero",
 		"test -w /proc/sys/kernel/core_pattern || echo no": "no",
 		"python3 -c 'import os; print(len(os.openpty()))'": "2",
 		"unshare --user echo as Chromium does":             "as Chromium does",

@@ -154,11 +154,8 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 			return s, err
 		}
 	}
-	if s.sandbox != nil { // after the services, so that no command gets one of their pids
-		s.commands, err = s.sandbox.StartCommands(ctx, s.guardian)
-		if err != nil {
-			return s, fmt.Errorf("hide the machine's processes: %w", err)
-		}
+	if err := s.hideProcesses(ctx); err != nil { // after the services, so that no command gets one of their pids
+		return s, err
 	}
 	own = false
 	if err := s.setEnvironment(services); err != nil {

@@ -89,12 +89,12 @@ func doctorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor",
 		Short: "List what a run needs, what is there and what is missing",
-		Long: `Lists the programs that a run uses. It also tries the namespaces that "mailproof test"
+		Long: `Lists the programs that a run uses. It also builds the sandbox that "mailproof test"
 needs. It changes nothing. The exit code is 3 when a program is missing.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if apptest.IsJob() {
-				apptest.TryIsolation()
+				apptest.TryIsolation(cmd.Context())
 				return nil
 			}
 			return doctor(cmd.Context(), cmd.OutOrStdout(), os.Args[0])

@@ -124,11 +124,12 @@ func (s *Sandbox) build() error {
 	if err := s.checkLayers(); err != nil {
 		return err
 	}
-	return s.pivot()
+	return s.moveRoot()
 }
 
-// pivot makes the new root that of the namespace. Unlike chroot, it lets a command such as Chromium make a user namespace.
-func (s *Sandbox) pivot() (err error) {
+// moveRoot mounts the new root over the old one, so that all who enter the namespace arrive in it. Docker's default
+// seccomp profile refuses pivot_root, and chroot would not let a command such as Chromium make a user namespace.
+func (s *Sandbox) moveRoot() (err error) {
 	if err := mount("", s.target("/"), "", unix.MS_PRIVATE, ""); err != nil {
 		return err
 	}
@@ -136,13 +137,7 @@ func (s *Sandbox) pivot() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := unix.Chdir(s.target("/")); err != nil {
-		return os.NewSyscallError("chdir", err)
-	}
-	if err := unix.PivotRoot(".", "."); err != nil {
-		return os.NewSyscallError("pivot_root", err)
-	}
-	return os.NewSyscallError("unmount the old root", unix.Unmount(".", unix.MNT_DETACH))
+	return mount(s.target("/"), "/", "", unix.MS_MOVE, "")
 }
 
 // onSpareThread runs do on a thread that ends with it. That is never the main thread, which /proc/self describes.

@@ -1,4 +1,6 @@
-package apptest
+//go:build linux
+
+package application
 
 import (
 	"strings"
@@ -12,6 +14,8 @@ func TestForbiddenNamespacesNameTheRemedyOfThisMachine(t *testing.T) {
 	const appArmor, docker = "sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0", "--cap-add SYS_ADMIN"
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text + "\n")} }
 	const restricts = "proc/sys/kernel/apparmor_restrict_unprivileged_userns"
+	const mounts, uncover = "proc/self/mountinfo", "systempaths=unconfined"
+	covered := file("26 32 0:24 / /proc rw - proc proc rw\n41 26 0:5 /null /proc/kcore rw - tmpfs tmpfs rw")
 	for name, c := range map[string]struct {
 		machine   fstest.MapFS
 		root      bool
@@ -22,6 +26,9 @@ func TestForbiddenNamespacesNameTheRemedyOfThisMachine(t *testing.T) {
 		"Podman":                   {fstest.MapFS{restricts: file("0"), "run/.containerenv": file("")}, false, docker, appArmor},
 		"hardened kernel":          {fstest.MapFS{"proc/sys/kernel/unprivileged_userns_clone": file("0")}, false, "unprivileged_userns_clone=1", docker},
 		"seccomp":                  {fstest.MapFS{"proc/self/status": file("Seccomp:\t2")}, true, "seccomp", appArmor},
+		"a user in Docker":         {fstest.MapFS{mounts: covered, ".dockerenv": file("")}, false, uncover, appArmor},
+		"root in Docker":           {fstest.MapFS{mounts: covered, ".dockerenv": file("")}, true, docker, uncover},
+		"binfmt_misc":              {fstest.MapFS{mounts: file("41 26 0:5 / /proc/sys/fs/binfmt_misc rw - autofs systemd-1 rw")}, false, docker, uncover},
 		"no sign":                  {fstest.MapFS{}, false, docker, "seccomp"},
 	} {
 		got := strings.Join(whyForbidden(c.machine, c.root), "\n")
