@@ -6,6 +6,6 @@ RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /out/ ./cmd/... ./system/cmd/...
 
-FROM alpine:3.22
+FROM alpine:3.25
 COPY --from=build /out/ /usr/local/bin/
 USER nobody

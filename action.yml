@@ -61,7 +61,7 @@ runs:
         fi
 
     - if: steps.go.outputs.missing == 'true'
-      uses: actions/setup-go@v6.4.0
+      uses: actions/setup-go@v7.1.0
       with:
         go-version: "1.27.x"
         check-latest: true
@@ -168,7 +168,7 @@ runs:
 
     - name: Keep the report
       if: always() && inputs.artifact != '' && steps.test.outputs.report != ''
-      uses: actions/upload-artifact@v7.0.1
+      uses: actions/upload-artifact@v7.0.2
       with:
         name: ${{ inputs.artifact }}
         path: ${{ steps.test.outputs.report }}

@@ -1,8 +1,8 @@
 # mailproof with all servers that it starts, for macOS, Windows and CI: docs/install.md.
 #
 #   docker build -t mailproof -f packaging/Dockerfile .
-ARG GO_IMAGE=golang:1.27-bookworm
-ARG DEBIAN_IMAGE=debian:12-slim
+ARG GO_IMAGE=golang:1.27-trixie
+ARG DEBIAN_IMAGE=debian:13-slim
 
 FROM $GO_IMAGE AS build
 WORKDIR /src

@@ -18,7 +18,7 @@ flags-fuzz   := $(flags-search)
 
 variables := PKGS ARGS SEED SEEDS RACE FOR CASES SCENARIO RUNS
 given := $(strip $(foreach v,$(variables),$(if $(filter command,$(origin $(v))),$(v)='$(subst ','\'',$($(v)))')))
-go-image := docker run --rm -it --init --privileged --shm-size=1g -e YES=1 -v "$$PWD:/src" -w /src golang:1.27-bookworm
+go-image := docker run --rm -it --init --privileged --shm-size=1g -e YES=1 -v "$$PWD:/src" -w /src golang:1.27-trixie
 
 targets := $(shell grep -o '^[a-z-]*:' Makefile | tr -d :)
 goal := $(firstword $(filter-out $(native),$(filter $(targets),$(MAKECMDGOALS))))

@@ -13,8 +13,8 @@ func TestOnMacOSATargetNamesTheCommandThatDoesItsJob(t *testing.T) {
 		"chaos":   "Dockerfile .\ndocker run --rm -it -v \"$PWD:/work\" mailproof chaos --search-groups --seed 7\n",
 		"gate":    " mailproof gate --seed 7\n",
 		"demo":    "--cap-add SYS_ADMIN",
-		"test":    "-bookworm make test SEED='7'\n",
-		"bench":   "-bookworm make bench SEED='7'\n",
+		"test":    "-trixie make test SEED='7'\n",
+		"bench":   "-trixie make bench SEED='7'\n",
 		"deps":    "docker build",
 		"postfix": "no command does its job",
 	} {

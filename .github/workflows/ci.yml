@@ -32,7 +32,7 @@ jobs:
     timeout-minutes: 50
     # The oldest Debian that the set-up supports.
     container:
-      image: debian:12.11
+      image: debian:12.15
       # The tests of "mailproof test" create network and mount namespaces.
       options: --shm-size=1g --privileged
     defaults:
@@ -42,11 +42,11 @@ jobs:
       # "make fresh WORKFLOW=1" runs these commands, so keep each on one line.
       - name: tools
         run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates gcc git libc6-dev make python3-venv
-      - uses: actions/checkout@v6.0.2
+      - uses: actions/checkout@v7.0.1
         with:
           # make lint compares the code with the releases in the history.
           fetch-depth: 0
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
@@ -69,8 +69,8 @@ jobs:
       # Postgres, RabbitMQ and Kafka from their official images: CONTRIBUTING.md.
       MAILPROOF_PROVIDER: containers
     steps:
-      - uses: actions/checkout@v6.0.2
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/checkout@v7.0.1
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
@@ -82,7 +82,7 @@ jobs:
         run: bash .ci/gate.sh again "$RUN_SEED" "$RUNNER_TEMP/busy"
       - name: evidence
         if: always()
-        uses: actions/upload-artifact@v7.0.1
+        uses: actions/upload-artifact@v7.0.2
         with:
           name: gate-${{ github.run_id }}-${{ github.run_attempt }}
           # The link "latest" would double it.
@@ -98,8 +98,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6.0.2
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/checkout@v7.0.1
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
@@ -121,11 +121,11 @@ jobs:
       - run: bash .ci/skips.sh runner make test-long PKGS=./apptest ARGS=-run=Container
       - run: bash .ci/skips.sh runner make cases CASES=smoke ARGS=-run=Container
       - run: make inbox-examples CHROMIUM=google-chrome
-      - uses: actions/setup-java@v5.7.0
+      - uses: actions/setup-java@v6.3.0
         with:
           distribution: temurin
           java-version: "25"
-      - uses: actions/setup-python@v6.2.0
+      - uses: actions/setup-python@v7.1.0
         with:
           python-version: "3.15"
       # The runner has Maven, and PHP with pdo_pgsql.
@@ -151,7 +151,7 @@ jobs:
           - name: mutants
             command: make mutants ARGS="--seed $RUN_SEED"
     container:
-      image: debian:12.11
+      image: debian:12.15
       options: --shm-size=1g --privileged --init
     defaults:
       run:
@@ -159,11 +159,11 @@ jobs:
     steps:
       - name: tools
         run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v6.0.2
+      - uses: actions/checkout@v7.0.1
         with:
           # The last release is built from the history.
           fetch-depth: 0
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
@@ -172,7 +172,7 @@ jobs:
       - run: ${{ matrix.command }}
       - name: evidence
         if: failure()
-        uses: actions/upload-artifact@v7.0.1
+        uses: actions/upload-artifact@v7.0.2
         with:
           name: ${{ matrix.name }}-${{ github.run_id }}-${{ github.run_attempt }}
           path: |
@@ -199,10 +199,10 @@ jobs:
     steps:
       - name: tools
         run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v6.0.2
+      - uses: actions/checkout@v7.0.1
         with:
           fetch-depth: 0
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: stable
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -210,7 +210,7 @@ jobs:
       - run: bash .ci/skips.sh newest make ${{ matrix.target }} SEED="$RUN_SEED"
       - name: evidence
         if: failure()
-        uses: actions/upload-artifact@v7.0.1
+        uses: actions/upload-artifact@v7.0.2
         with:
           name: newest-${{ matrix.target }}-${{ github.run_id }}-${{ github.run_attempt }}
           path: |
@@ -238,8 +238,8 @@ jobs:
       # The tests unpack a Postfix of their own. The installed one only brings its libraries.
       - name: tools
         run: apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends ca-certificates git make iproute2 postfix
-      - uses: actions/checkout@v6.0.2
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/checkout@v7.0.1
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
@@ -255,8 +255,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v6.0.2
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/checkout@v7.0.1
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
@@ -269,7 +269,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     container:
-      image: debian:12.11
+      image: debian:12.15
       options: --shm-size=1g --privileged
     defaults:
       run:
@@ -277,8 +277,8 @@ jobs:
     steps:
       - name: tools
         run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v6.0.2
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/checkout@v7.0.1
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
@@ -291,7 +291,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: debian:12.11
+      image: debian:12.15
       options: --shm-size=1g --privileged
     defaults:
       run:
@@ -299,8 +299,8 @@ jobs:
     steps:
       - name: tools
         run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make python3
-      - uses: actions/checkout@v6.0.2
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/checkout@v7.0.1
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
@@ -308,7 +308,7 @@ jobs:
       - run: make generated FOR=60m SEED="$RUN_SEED"
       - name: evidence
         if: failure()
-        uses: actions/upload-artifact@v7.0.1
+        uses: actions/upload-artifact@v7.0.2
         with:
           name: generated-${{ github.run_id }}-${{ github.run_attempt }}
           path: |
@@ -322,7 +322,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:
-      image: debian:12.11
+      image: debian:12.15
       options: --shm-size=1g
     defaults:
       run:
@@ -330,15 +330,15 @@ jobs:
     steps:
       - name: tools
         run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v6.0.2
-      - uses: actions/setup-go@v6.4.0
+      - uses: actions/checkout@v7.0.1
+      - uses: actions/setup-go@v7.1.0
         with:
           go-version: ${{ env.GO_VERSION }}
           check-latest: true
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/skips.sh plans make deps plans
       - name: plans
-        uses: actions/upload-artifact@v7.0.1
+        uses: actions/upload-artifact@v7.0.2
         with:
           name: plans-${{ github.run_id }}-${{ github.run_attempt }}
           path: runs/plans.md
