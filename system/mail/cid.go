@@ -33,10 +33,25 @@ func isContentID(id string) bool { return contentID.MatchString(id) }
 // isCIDURL reports whether s is "cid:" and a valid id.
 func isCIDURL(s string) bool { return cidURL.MatchString(s) }
 
+// mentionsCID looks for "cid:" in any case, without a copy of the HTML in lower case.
+func mentionsCID(markup string) bool {
+	const scheme = "cid"
+	for {
+		before, after, found := strings.Cut(markup, ":")
+		if !found {
+			return false
+		}
+		if strings.EqualFold(before[max(0, len(before)-len(scheme)):], scheme) {
+			return true
+		}
+		markup = after
+	}
+}
+
 // referencedIDs returns the ids in the cid: URLs (RFC 2392) with which the HTML of an email shows its inline images,
 // sorted. A "cid:" in its text is no URL.
 func referencedIDs(markup string) (ids []string) {
-	if !strings.Contains(strings.ToLower(markup), "cid:") {
+	if !mentionsCID(markup) {
 		return nil
 	}
 	add := func(pattern *regexp.Regexp, text string) {

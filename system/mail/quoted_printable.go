@@ -27,11 +27,11 @@ func (known encodedLines) encode(out *bytes.Buffer, text string) {
 		known = nil
 	}
 	encoder := quotedprintable.NewWriter(out) // it holds nothing back at the end of a line
-	for line := range bytes.Lines([]byte(text)) {
-		if encoded, ok := known[string(line)]; ok {
+	for line := range strings.Lines(text) {
+		if encoded, ok := known[line]; ok {
 			out.WriteString(encoded)
 		} else {
-			_, _ = encoder.Write(line) // a buffer cannot fail
+			_, _ = encoder.Write([]byte(line)) // a buffer cannot fail
 		}
 	}
 	_ = encoder.Close()

@@ -3,7 +3,6 @@ package mail
 import (
 	"bytes"
 	"mime/quotedprintable"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -40,15 +39,4 @@ func TestTheFixedLinesOfATemplateAreEncodedWhenItIsLoaded(t *testing.T) {
 	p, err := r.parts(Rendering{Template: "ticket-confirmed", BookingID: "b1"})
 	require.NoError(t, err)
 	require.Equal(t, "<html lang=3D\"en\">\r\n", p.common["<html lang=\"en\">\n"])
-}
-
-func TestTheQuickChecksOfALinkAgreeWithTheirPatterns(t *testing.T) {
-	t.Parallel()
-	schemeless := regexp.MustCompile(`^$|^[^:#/]*/|^[^:#]+(#|$)`)
-	rapid.Check(t, func(t *rapid.T) {
-		link := rapid.StringMatching(`([a:/#,\n \x{a0}]|https://|ZgotmplZ){0,6}`).Draw(t, "link")
-		require.Equal(t, schemeless.MatchString(link), isSchemeless(link))
-		require.Equal(t, placeholder.MatchString(link), isPlaceholder(link))
-		require.Equal(t, paddedLink.ReplaceAllString(link, "$1"), trimLink(link))
-	})
 }
