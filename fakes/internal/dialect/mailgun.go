@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"mailproof/fakes/decode"
 )
 
 const (
@@ -20,10 +22,7 @@ const (
 	mailgunTagLength   = 128      // https://documentation.mailgun.com/docs/mailgun/user-manual/tracking-messages/track-tagging
 )
 
-var (
-	mailgunPath     = regexp.MustCompile(`^/v3/([^/]+)/messages(\.mime)?$`)
-	mailgunVariable = regexp.MustCompile(`%recipient\.([\w.-]+)%`)
-)
+var mailgunPath = regexp.MustCompile(`^/v3/([^/]+)/messages(\.mime)?$`)
 
 func mailgun() *Dialect {
 	return &Dialect{
@@ -90,8 +89,9 @@ func readMailgun(r *request, body []byte) (*send, *failure) {
 		reply: func() answer { return asJSON(http.StatusOK, object{"id": id, "message": "Queued. Thank you."}) },
 	}
 	m.failure = cmp.Or(checkMailgun(r, m), checkMailgunOptions(r, form))
-	if m.failure == nil && form.Get("recipient-variables") != "" {
-		s.messages, problem = mailgunBatch(r, m, form.Get("recipient-variables"))
+	byAddress := cmp.Or(form.Get("recipient-variables"), decode.Header(m.Headers.Get(mailgunVariablesHeader)))
+	if m.failure == nil && byAddress != "" {
+		s.messages, problem = mailgunBatch(r, m, byAddress)
 	}
 	return s, problem
 }
@@ -143,7 +143,7 @@ func mailgunOptions(r *request, m *Message, form url.Values) *failure {
 	}
 	data, problem := r.readVariables("t:variables", cmp.Or(form.Get("t:variables"), form.Get("h:x-mailgun-variables")))
 	m.data = data.over(own)
-	r.fill(m, handlebars, m.data)
+	r.byPattern(handlebars, m.data).content(m)
 	return problem
 }
 
@@ -191,34 +191,4 @@ func checkMailgunOptions(r *request, form url.Values) *failure {
 		return r.invalid("a tag is too long, the limit is %d characters", mailgunTagLength)
 	}
 	return nil
-}
-
-// mailgunBatch makes an email for each address of to. Those of cc and bcc get every one of them.
-func mailgunBatch(r *request, m *Message, text string) ([]*Message, *failure) {
-	byAddress, problem := r.readVariables("recipient-variables", text)
-	if problem != nil {
-		return nil, problem
-	}
-	if len(m.To)*(1+len(m.Cc)+len(m.Bcc)) > 10*mailgunRecipients {
-		return nil, r.invalid("too many copies: every address of cc and bcc gets one for every address of to")
-	}
-	var all []*Message
-	for _, to := range m.To {
-		one := *m
-		own, ok := byAddress[bare(to)].(map[string]any)
-		if !ok {
-			own, _ = byAddress[to].(map[string]any)
-		}
-		one.To = []string{to}
-		if one.template != "" {
-			one.data = variables(own).over(one.data)
-		}
-		if !r.room.takeCopy(&one) {
-			break
-		}
-		r.fill(&one, mailgunVariable, own)
-		r.substitute(&one, variables{"%recipient%": to, "%recipient_email%": bare(to)})
-		all = append(all, &one)
-	}
-	return all, nil
 }

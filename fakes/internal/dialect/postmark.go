@@ -152,7 +152,7 @@ func readPostmarkBulk(r *request, body []byte) (*send, *failure) {
 		if !r.room.takeCopy(&m) {
 			break
 		}
-		r.fill(&m, handlebars, m.data)
+		r.byPattern(handlebars, m.data).content(&m)
 		all = append(all, &m)
 	}
 	s := postmarkSend(r, all...)

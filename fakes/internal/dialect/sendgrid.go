@@ -131,10 +131,7 @@ func readSendGrid(r *request, body []byte) (*send, *failure) {
 
 // common is what all emails of the request have.
 func (q *sendGridRequest) common() Message {
-	m := Message{template: q.TemplateID, ReplyTo: sendGridList(q.ReplyToList...)}
-	if q.ReplyTo.Email != "" {
-		m.ReplyTo = sendGridList(q.ReplyTo)
-	}
+	m := Message{template: q.TemplateID}
 	for _, c := range q.Content {
 		switch strings.ToLower(c.Type) {
 		case "text/plain":
@@ -161,8 +158,19 @@ func (q *sendGridRequest) personalize(r *request, m Message, p sendGridPersonali
 		if subject, ok := p.Data["subject"].(string); ok && m.Subject == "" { // for a template whose subject is {{subject}}
 			m.Subject = subject
 		}
-		r.fill(&m, handlebars, p.Data)
+		r.byPattern(handlebars, p.Data).content(&m)
 	}
-	r.substitute(&m, p.Substitutions)
+	substitute := r.byName(p.Substitutions)
+	substitute.content(&m)
+	for _, a := range q.replyAddresses() {
+		m.ReplyTo = append(m.ReplyTo, named(substitute(a.Name), substitute(a.Email)))
+	}
 	return &m
+}
+
+func (q *sendGridRequest) replyAddresses() []sendGridAddress {
+	if q.ReplyTo.Email != "" {
+		return []sendGridAddress{q.ReplyTo}
+	}
+	return q.ReplyToList
 }

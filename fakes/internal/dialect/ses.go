@@ -130,7 +130,7 @@ func (t *sesTemplate) apply(r *request, m *Message, own string) {
 	if c := t.TemplateContent; c != nil {
 		m.Subject, m.Text, m.HTML = c.Subject, c.Text, c.HTML
 		m.addHeaders(header{"X-Mailproof-Template", "inline"}) // its conditions and loops stay as they are
-		r.fill(m, handlebars, data)
+		r.byPattern(handlebars, data).content(m)
 		return
 	}
 	m.template, m.data = cmp.Or(t.TemplateName, t.TemplateArn[strings.LastIndexByte(t.TemplateArn, '/')+1:]), data

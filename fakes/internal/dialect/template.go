@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/textproto"
 	"regexp"
 	"slices"
 	"strings"
@@ -71,8 +72,11 @@ func (v variables) size() (n int) {
 	return n
 }
 
-// lookUp finds a value by a path such as order.id.
+// lookUp finds a value by its name, or by a path such as order.id.
 func (v variables) lookUp(path string) (string, bool) {
+	if value := v[path]; value != nil {
+		return fmt.Sprint(value), true
+	}
 	var value any = map[string]any(v)
 	for name := range strings.SplitSeq(path, ".") {
 		inner, _ := value.(map[string]any)
@@ -83,16 +87,19 @@ func (v variables) lookUp(path string) (string, bool) {
 	return fmt.Sprint(value), true
 }
 
+// filler returns a text with one recipient's values in place of its placeholders.
+type filler func(text string) string
+
 var handlebars = regexp.MustCompile(`\{\{\{?\s*([\w.-]+)\s*\}?\}\}`)
 
-// fill replaces each match of pattern in the subject and the texts by the variable that its group names.
+// byPattern replaces each match of pattern by the variable that its group names.
 // Unknown names, conditions and loops stay as they are.
-func (r *request) fill(m *Message, pattern *regexp.Regexp, v variables) {
-	for _, text := range []*string{&m.Subject, &m.Text, &m.HTML} {
-		if len(v) == 0 || !r.room.take(len(*text)) {
-			return
+func (r *request) byPattern(pattern *regexp.Regexp, v variables) filler {
+	return func(text string) string {
+		if len(v) == 0 || !r.room.take(len(text)) {
+			return text
 		}
-		*text = pattern.ReplaceAllStringFunc(*text, func(match string) string {
+		return pattern.ReplaceAllStringFunc(text, func(match string) string {
 			if r.room < 0 {
 				return ""
 			}
@@ -105,23 +112,63 @@ func (r *request) fill(m *Message, pattern *regexp.Regexp, v variables) {
 	}
 }
 
-// substitute replaces each name of v in the subject and the texts by its value, longer names first.
-func (r *request) substitute(m *Message, v variables) {
+// byName replaces each name of v by its value, longer names first.
+func (r *request) byName(v variables) filler {
 	var pairs []string
 	for _, name := range slices.SortedFunc(maps.Keys(v), func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) }) {
 		if name != "" && v[name] != nil {
 			pairs = append(pairs, name, fmt.Sprint(v[name]))
 		}
 	}
-	if len(pairs) == 0 || r.room < 0 {
-		return
-	}
 	replacer := strings.NewReplacer(pairs...)
+	return func(text string) string {
+		if len(pairs) == 0 || r.room < 0 {
+			return text
+		}
+		if _, err := replacer.WriteString(&r.room, text); err != nil { // measured before it is made
+			return text
+		}
+		return replacer.Replace(text)
+	}
+}
+
+// content fills in the subject and the texts.
+func (fill filler) content(m *Message) {
 	for _, text := range []*string{&m.Subject, &m.Text, &m.HTML} {
-		if _, err := replacer.WriteString(&r.room, *text); err == nil { // measured before it is made
-			*text = replacer.Replace(*text)
+		*text = fill(*text)
+	}
+}
+
+// headers returns a filled copy.
+func (fill filler) headers(common textproto.MIMEHeader) textproto.MIMEHeader {
+	own := textproto.MIMEHeader{}
+	for name, values := range common {
+		for _, value := range values {
+			own[name] = append(own[name], fill(value))
 		}
 	}
+	return own
+}
+
+// data returns a copy of a JSON value with each string filled in.
+func (fill filler) data(value any) any {
+	switch value := value.(type) {
+	case string:
+		return fill(value)
+	case []any:
+		own := make([]any, len(value))
+		for i, item := range value {
+			own[i] = fill.data(item)
+		}
+		return own
+	case map[string]any:
+		own := make(map[string]any, len(value))
+		for name, item := range value {
+			own[name] = fill.data(item)
+		}
+		return own
+	}
+	return value
 }
 
 // room is the bytes that the emails of a request may still take. Below zero the request is refused.
@@ -141,8 +188,10 @@ func (left *room) take(n int) bool {
 	return *left >= 0
 }
 
-// takeCopy counts the headers and the data that m has copied from its request.
-func (left *room) takeCopy(m *Message) bool { return left.take(100 * (len(m.Headers) + len(m.data))) }
+// takeCopy counts the headers, the reply addresses and the data that m has copied from its request.
+func (left *room) takeCopy(m *Message) bool {
+	return left.take(100 * (len(m.Headers) + len(m.ReplyTo) + len(m.data)))
+}
 
 // headers reads the variables as names and values of headers.
 func (v variables) headers() []header {
