@@ -3,35 +3,14 @@ package content
 import (
 	"strings"
 
-	"golang.org/x/net/html"
-
 	"mailproof/fakes/decode"
 )
 
-// missingPicture looks only where a mail program loads a picture from: "(cid:12)" in a text, a comment or a link
-// shows none.
+// missingPicture returns the first cid: URL that would show a picture, and names no part.
 func missingPicture(page string, parts []decode.Attachment) string {
-	var sources strings.Builder
-	inStyle := false
-	for z := html.NewTokenizer(strings.NewReader(page)); z.Next() != html.ErrorToken; {
-		token := z.Token()
-		if inStyle && token.Type == html.TextToken {
-			sources.WriteString(token.Data + "\n")
-		}
-		inStyle = token.Type == html.StartTagToken && token.Data == "style"
-		for _, a := range token.Attr {
-			isCID := strings.HasPrefix(strings.ToLower(strings.TrimSpace(a.Val)), "cid:")
-			if a.Key == "style" {
-				sources.WriteString(a.Val + "\n")
-			} else if isCID && (a.Key == "src" || a.Key == "background") {
-				sources.WriteString(`src="` + html.EscapeString(a.Val) + "\"\n")
-			}
-		}
-	}
-	m := decode.Message{HTML: sources.String(), Attachments: parts}
-	for _, p := range m.Pictures() {
-		if p.Part == nil {
-			return excerpt(m.HTML[p.From:p.To])
+	for _, p := range (decode.Message{HTML: page, Attachments: parts}).Pictures() {
+		if p.Part == nil && !p.IsLink {
+			return excerpt(page[p.From:p.To])
 		}
 	}
 	return ""

@@ -11,16 +11,19 @@ import (
 
 func TestEachPictureReplacesItsOwnURL(t *testing.T) {
 	var all []decode.Attachment
-	for i, id := range []string{"logo", "logo-footer", "a+b==@x", "my logo (1).png", "a&b"} {
+	for i, id := range []string{"logo", "logo-footer", "a+b==@x", "my logo (1).png", "a&b", "ann's", "c%40d", "=?utf-8?q?=3Cgr=C3=BCn=3E?="} {
 		all = append(all, decode.Attachment{ID: id, Type: "image/png", Data: []byte{0, 0, byte(i)}})
 	}
 	for html, want := range map[string]string{
-		`<img src="cid:logo"><img src='cid:logo-footer'>`: `<img src="@A"><img src='@B'>`,
-		`<img src=CID:Logo alt=x> cid:logo`:               `<img src=@A alt=x> cid:logo`,
-		`<img src="cid:a+b%3D%3D%40x">`:                   `<img src="@C">`,
-		`<img src="cid:my logo (1).png">`:                 `<img src="@D">`,
-		`<img src="cid:a&amp;b">`:                         `<img src="@E">`,
-		`url(cid:logo) url(&quot;cid:logo-footer&quot;)`:  `url(@A) url(&quot;@B&quot;)`,
+		`<img src="cid:logo"><img src='cid:logo-footer'>`:                  `<img src="@A"><img src='@B'>`,
+		`<img src=CID:Logo alt=x> cid:logo`:                                `<img src=@A alt=x> cid:logo`,
+		`<img src="cid:a+b%3D%3D%40x">`:                                    `<img src="@C">`,
+		`<img src="cid:my logo (1).png">`:                                  `<img src="@D">`,
+		`<img src="cid:a&amp;b">`:                                          `<img src="@E">`,
+		`<p style="a:url(cid:logo); b:url(&quot;cid:a&amp;b&quot;)">`:      `<p style="a:url(@A); b:url(&quot;@E&quot;)">`,
+		`<style>p{a:url( "cid:ann's" )}</style>`:                           `<style>p{a:url( "@F" )}</style>`,
+		`<img srcset="cid:logo 1x, cid:c@d 2x" src="cid:grün">`:            `<img srcset="@A 1x, @G 2x" src="@H">`,
+		`src="cid:foo" <img alt="url(cid:foo)"><!-- <img src=cid:foo> -->`: `src="cid:foo" <img alt="url(cid:foo)"><!-- <img src=cid:foo> -->`,
 	} {
 		got, problem := forFrame(decode.Message{HTML: html, Attachments: all})
 		require.Equal(t, strings.ReplaceAll(want, "@", "data:image/png;base64,AAA"), got)

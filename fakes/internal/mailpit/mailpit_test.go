@@ -286,3 +286,15 @@ func TestMailHogShowsTheEnvelopeAndUndecodedParts(t *testing.T) {
 	require.Zero(t, resp.ContentLength)
 	require.Empty(t, f.list("/api/v1/messages"))
 }
+
+func TestTheViewLinksAPictureWhateverItsID(t *testing.T) {
+	f := start(t)
+	for id, named := range map[string]string{
+		"logo+text.png": "logo+text.png", "Ab3+x/9Q==@x": "Ab3%2Bx%2F9Q%3D%3D%40x", "100%41": "100%41", "my+logo": "my logo", "ann's (1)": "ann's (1)",
+	} {
+		require.NoError(t, f.send(email{"shop@shop.test", []string{"ann@x.test"}, lines(
+			"Content-Type: multipart/related; boundary=r", "", "--r", "Content-Type: text/html", "", `<img src="cid:`+named+`">`,
+			"--r", "Content-Type: image/png", "Content-ID: <"+id+">", "", "picture", "--r--")}))
+		require.Regexp(t, `^<img src="/api/v1/message/\w+/part/2">$`, f.do("GET", "/view/latest.html", "").body, id)
+	}
+}

@@ -213,24 +213,20 @@ func webRoot(r *http.Request) string {
 	return strings.TrimSuffix(path.Dir(path.Dir(path.Clean(u.EscapedPath()))), "/")
 }
 
-// Between quotes, a cid: URL may have spaces and parentheses.
-var quotedCID, bareCID = regexp.MustCompile(`(?i)cid:[^"'<>]+`), regexp.MustCompile(`(?i)cid:[^\s"'<>)]+`)
-
-// linkParts replaces each cid: URL (RFC 2392) by the address of its part.
+// linkParts replaces each cid: URL by the address of its part.
 func linkParts(c mailbox.Content, base string) []byte {
-	parts := map[string]string{}
+	email := decode.Message{HTML: c.HTML}
 	for _, p := range c.Parts() {
-		parts[strings.ToLower(p.ContentID)] = p.PartID
+		id := cmp.Or(p.Header.Get("Content-Id"), p.ContentID) // the parser's own has lost its plus signs
+		email.Attachments = append(email.Attachments, decode.Attachment{Name: p.PartID, ID: strings.Trim(id, "<> ")})
 	}
-	link := func(cid []byte) []byte {
-		id := strings.ToLower(html.UnescapeString(string(cid[len("cid:"):])))
-		if plain, err := url.PathUnescape(id); err == nil && parts[id] == "" {
-			id = plain
+	var page []byte
+	done := 0
+	for _, p := range email.Pictures() {
+		if p.Part != nil {
+			page = append(page, c.HTML[done:p.From]+html.EscapeString(base+p.Part.Name)...)
+			done = p.To
 		}
-		if parts[id] == "" {
-			return cid
-		}
-		return []byte(html.EscapeString(base + parts[id]))
 	}
-	return bareCID.ReplaceAllFunc(quotedCID.ReplaceAllFunc([]byte(c.HTML), link), link)
+	return append(page, c.HTML[done:]...)
 }
