@@ -6,15 +6,14 @@ import (
 	"strings"
 
 	"golang.org/x/net/html"
+
+	"mailproof/fakes/internal/markup"
 )
 
 // maxSearched is how many bytes of each body are searched for links and codes.
 const maxSearched = 1 << 20
 
 var (
-	// A URL, or a host with a path. An address matches too, so that its domain is not taken for a host.
-	linkOrAddress = regexp.MustCompile(`(?i)(?:\b[a-z][a-z0-9]*://|\b(?:(?:[a-z0-9-]+\.)+[a-z]{2,}|localhost|\d+(?:\.\d+){3})(?::\d+)?/)` +
-		`[^\s<>"\\\x{a0}\x{3000}-\x{303f}\x{ff00}-\x{ffef}]*|[\w.+-]+@[\w.-]+`)
 	noPage = regexp.MustCompile(`(?i)^(?:#|$|(?:mailto|tel|sms|cid|data|javascript):)`)
 	// Times, dates and prices are one word. Scripts without spaces put a code directly beside their own letters.
 	word = regexp.MustCompile(`\d[\dT-]*(?:[:/,.]\d+)+\w*|` +
@@ -42,8 +41,6 @@ var (
 	purpose      = regexp.MustCompile(`(?i)^[*"'”]* (?:to (?:sign|log|verify|confirm|reset|activate|complete|finish|continue)|as your)`)
 	coupon       = regexp.MustCompile(`(?i)(?:promo|coupon|discount|voucher|gift|referral|gutschein|rabatt|% off)[^.!]{0,25}$`)
 	discount     = regexp.MustCompile(`(?i)^[^.!]{0,25}(?:% off|at checkout|discount)`)
-
-	blockElements = strings.Fields("br div h1 h2 h3 h4 h5 h6 li p table tr")
 )
 
 // Links returns each link once, in order of appearance: those of the text, then those of the HTML with its
@@ -120,25 +117,6 @@ func findCodes(texts ...string) (named, others []string) {
 	return distinct(append(named, coupons...)), distinct(others)
 }
 
-// cutLinks takes the links out of a plain text.
-func cutLinks(text string) (links []string, rest string) {
-	text = strings.NewReplacer("](", "] (", `\u0026`, "&").Replace(text[:min(len(text), maxSearched)]) // Markdown; a template's JSON
-	rest = linkOrAddress.ReplaceAllStringFunc(text, func(link string) string {
-		if !strings.Contains(link, "/") {
-			return link
-		}
-		end := ".,;:!?'*"
-		for _, pair := range []string{"()", "[]", "{}"} {
-			if !strings.Contains(link, pair[:1]) {
-				end += pair[1:]
-			}
-		}
-		links = append(links, strings.TrimRight(link, end))
-		return " "
-	})
-	return links, rest
-}
-
 // readHTML returns the links, and the visible text without them.
 func readHTML(source, betweenBlocks string) (links []string, text string) {
 	var out strings.Builder
@@ -153,7 +131,7 @@ func readHTML(source, betweenBlocks string) (links []string, text string) {
 			continue
 		}
 		hidden = t.Type == html.StartTagToken && slices.Contains([]string{"style", "script", "title"}, t.Data)
-		if slices.Contains(blockElements, t.Data) {
+		if markup.IsBlock(t) {
 			out.WriteString(betweenBlocks)
 		}
 		if t.Data != "a" {

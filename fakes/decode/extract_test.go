@@ -14,6 +14,9 @@ func TestLinks(t *testing.T) {
 		{"Go to http://127.0.0.1:80/a?t=1&copy=2. Or (https://x.test/b_-), <app://c>", "", "http://127.0.0.1:80/a?t=1&copy=2 https://x.test/b_- app://c"},
 		{"shop.test/join/ab12 and/or ann@shop.test/bob", "", "shop.test/join/ab12"},
 		{"[http://x.test/a](http://x.test/a) 打开http://x.test/b。谢谢", "", "http://x.test/a http://x.test/b"},
+		{"„http://x.test/a“ `http://x.test/b` “http://x.test/c”を «http://x.test/d» ‘http://x.test/l’e’", "", "http://x.test/a http://x.test/b http://x.test/c http://x.test/d http://x.test/l’e"},
+		{"*http://x.test/a* _http://x.test/b_ http://x.test/c_ （http://x.test/d）を http://x.test/e\u202f!", "", "http://x.test/a http://x.test/b http://x.test/c_ http://x.test/d http://x.test/e"},
+		{`(see http://x.test/a_(b)). "http://x.test/?a=1\u0026b[]"`, "", "http://x.test/a_(b) http://x.test/?a=1&b[]"},
 		{"", `<style>a{b:url(http://x.test/c)}</style><img src="http://x.test/i"><a href="mailto:a@x.test">a</a>` +
 			`<A HREF='http://x.test/?a=1&amp;b=2'>x.test/short</A> http://x.test/plain`, "http://x.test/?a=1&b=2 http://x.test/plain"},
 	} {
@@ -53,8 +56,9 @@ func TestCodes(t *testing.T) {
 func TestCodesInHTML(t *testing.T) {
 	for source, want := range map[string]string{
 		"<p>Your code</p><table><tr><td>4</td>\n<td>8</td><td>2</td><td>9</td><td>1</td><td><div>3</div></td></tr></table>10 minutes": "482913",
-		"Your code: <span>1234</span><span>5678</span>": "12345678",
-		"<p>Your code: 4829</p><p>1600 Main Street</p>": "4829",
+		"Your code: <span>1234</span><span>5678</span>":    "12345678",
+		"<p>Your code: 4829</p><p>1600 Main Street</p>":    "4829",
+		"<center>Your code: 4829</center>1600 Main Street": "4829",
 	} {
 		codes, _ := Message{HTML: source}.Codes()
 		require.Equal(t, []string{want}, codes, source)
