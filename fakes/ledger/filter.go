@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"mailproof/fakes/internal/address"
+	"mailproof/fakes/internal/fold"
 )
 
 // Filter selects rows; zero fields select everything.
@@ -24,7 +25,7 @@ type Filter struct {
 	Breach     *bool
 	Injected   *bool  // a fault was injected
 	Duplicated *bool  // a duplicate
-	Q          string // found anywhere in the row's texts, without regard to case
+	Q          string // found anywhere in the row's texts, without regard to case or to what a reader cannot see
 	Finding    string // one of the row's findings
 
 	withSpaces string // Recipient as the query string had it, if that differs
@@ -104,7 +105,7 @@ func (f Filter) Match(a Attempt) bool {
 		f.Finding != "" && !slices.Contains(a.Findings, f.Finding):
 		return false
 	}
-	text := strings.ToLower(f.Q)
+	text := fold.Text(f.Q)
 	return text == "" || a.mentions(text) || a.mentions(address.Unquote(text))
 }
 
@@ -112,9 +113,9 @@ func (f Filter) matchRecipient(recipient string) bool {
 	return address.Same(f.Recipient, recipient) || (f.withSpaces != "" && address.Same(f.withSpaces, recipient))
 }
 
-func (a Attempt) mentions(lower string) bool {
+func (a Attempt) mentions(folded string) bool {
 	texts := []string{a.Key, a.MessageID, a.Recipient, a.Sender, a.Client, a.Subject, a.Fault, a.Reply}
-	return slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ToLower(s), lower) })
+	return slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(fold.Text(s), folded) })
 }
 
 // LogLine is the row as a provider's delivery log would show it to a customer:

@@ -140,6 +140,7 @@ func (h *handler) routes() map[string]http.HandlerFunc {
 		"GET /mails/{id}/raw":             h.rawMail,
 		"GET /mails/{id}/html":            h.htmlMail,
 		"GET /mails/{id}/attachments/{n}": h.attachment,
+		"GET /attempts":                   h.attempts,
 		"GET /marks":                      h.marks,
 		"GET /quiet":                      h.quiet,
 		"GET /wait":                       h.wait,

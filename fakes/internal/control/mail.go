@@ -11,29 +11,56 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 
 	"mailproof/fakes/decode"
+	"mailproof/fakes/internal/mailbox"
 )
 
 // view is an email as the page shows it.
 type view struct {
-	ID           int64       `json:"id"`
-	Message      string      `json:"message,omitempty"` // its ID in Mailpit's API
-	Headers      [][2]string `json:"headers"`
-	OtherHeaders [][2]string `json:"other_headers"`
-	Text         string      `json:"text"`
-	HasHTML      bool        `json:"has_html"`
-	Attachments  []part      `json:"attachments"`
-	Kept         int         `json:"kept"` // bytes that were kept of it
-	Problem      string      `json:"problem,omitempty"`
+	ID            int64       `json:"id"`
+	Message       string      `json:"message,omitempty"` // its ID in Mailpit's API
+	Headers       [][2]string `json:"headers"`
+	OtherHeaders  [][2]string `json:"other_headers"`
+	Text          string      `json:"text"`
+	GeneratedText string      `json:"generated_text,omitempty"` // from the HTML, if there is no text
+	TextLinks     []textLink  `json:"text_links"`
+	HasHTML       bool        `json:"has_html"`
+	Attachments   []part      `json:"attachments"`
+	Kept          int         `json:"kept"` // bytes that were kept of it
+	Problem       string      `json:"problem,omitempty"`
 }
 
 type part struct {
-	Name string `json:"name"`
-	Type string `json:"type"`
-	Size int    `json:"size"`
-	ID   string `json:"content_id,omitempty"`
-	Text string `json:"text,omitempty"` // of a text, an invitation or an attached email
+	Name   string `json:"name"`
+	Type   string `json:"type"`
+	Size   int    `json:"size"`
+	ID     string `json:"content_id,omitempty"`
+	Text   string `json:"text,omitempty"`   // of a text, an invitation or an attached email
+	Inline bool   `json:"inline,omitempty"` // the HTML shows it
+}
+
+// textLink is a link in the text. Its bounds count UTF-16 code units, as a browser does.
+type textLink struct {
+	From int    `json:"from"`
+	To   int    `json:"to"`
+	URL  string `json:"url"`
+}
+
+func textLinks(text string) []textLink {
+	all := []textLink{}
+	done, units := 0, 0
+	unitsBefore := func(at int) int {
+		units += len(utf16.Encode([]rune(text[done:at])))
+		done = at
+		return units
+	}
+	for _, link := range decode.FindLinks(text) {
+		from := unitsBefore(link.From)
+		all = append(all, textLink{From: from, To: unitsBefore(link.To), URL: link.URL})
+	}
+	return all
 }
 
 func (h *handler) load(w http.ResponseWriter, r *http.Request) (int64, []byte, bool) {
@@ -43,7 +70,7 @@ func (h *handler) load(w http.ResponseWriter, r *http.Request) (int64, []byte, b
 		return 0, nil, false
 	}
 	raw, ok := h.Mail(id)
-	if wanted := r.URL.Query().Get("message"); wanted != "" && wanted != h.messageOf(id) {
+	if wanted := r.URL.Query().Get("message"); wanted != "" && wanted != publicID(h.messageOf(id)) {
 		fail(w, http.StatusNotFound, errors.New("this email is gone"))
 		return 0, nil, false
 	}
@@ -53,42 +80,39 @@ func (h *handler) load(w http.ResponseWriter, r *http.Request) (int64, []byte, b
 	return id, raw, ok
 }
 
-// messageOf returns the ID of the message that a row stored, or "". Rows are numbered anew after a reset or a
-// restart, but this ID is never used again.
-func (h *handler) messageOf(row int64) string {
+// messageOf returns the message that a row stored, or nil.
+func (h *handler) messageOf(row int64) *mailbox.Message {
 	for _, m := range slices.Backward(h.inbox.Box.WithDeleted()) {
 		if slices.Contains(m.Rows, row) {
-			return m.PublicID()
+			return m
 		}
 	}
-	return ""
+	return nil
 }
 
-// marks says what the inbox knows of the ledger's rows: which stored a duplicate, and whose message was deleted.
-func (h *handler) marks(w http.ResponseWriter, _ *http.Request) {
-	duplicates := 0
-	duplicateRows := []int64{}
-	deletedRows := []int64{}
-	for _, m := range h.inbox.Box.WithDeleted() {
-		if m.Copy() > 1 {
-			duplicates++
-			duplicateRows = append(duplicateRows, m.Rows...)
-		}
-		if m.Deleted() {
-			deletedRows = append(deletedRows, m.Rows...)
-		}
+// publicID is "" for no message. Rows are numbered anew after a reset or a restart, but this ID is never used again.
+func publicID(m *mailbox.Message) string {
+	if m == nil {
+		return ""
 	}
-	write(w, map[string]any{"duplicates": duplicates, "duplicate_rows": duplicateRows, "deleted_rows": deletedRows})
+	return m.PublicID()
 }
 
 func (h *handler) mail(w http.ResponseWriter, r *http.Request) {
-	if id, raw, ok := h.load(w, r); ok {
-		message := h.messageOf(id)
-		v := render(h.inbox.Box.Decode(raw), len(raw))
-		v.Message = message
-		v.ID, v.Problem = id, strings.TrimSpace(h.cut(id, raw)+"\n"+v.Problem)
-		write(w, v)
+	id, raw, ok := h.load(w, r)
+	if !ok {
+		return
 	}
+	message := h.messageOf(id)
+	v := render(h.inbox.Box.Decode(raw), len(raw))
+	v.ID = id
+	v.Message = publicID(message)
+	v.Problem = strings.TrimSpace(h.cut(id, raw) + "\n" + v.Problem)
+	if v.Text == "" && message != nil {
+		v.GeneratedText = message.Content().Text
+	}
+	v.TextLinks = textLinks(cmp.Or(v.Text, v.GeneratedText))
+	write(w, v)
 }
 
 // cut says in a sentence that the end of an email was not kept, and is "" for a whole one.
@@ -167,8 +191,11 @@ func render(m decode.Message, kept int) view {
 		Headers: headers(m, mainHeaders), OtherHeaders: headers(m, others), Text: m.Text, HasHTML: m.HasHTML,
 		Attachments: []part{}, Kept: kept, Problem: strings.TrimSpace(strings.Join(append(m.Problems, missing), "\n")),
 	}
-	for _, a := range m.Attachments {
-		v.Attachments = append(v.Attachments, part{Name: a.Name, Type: a.Type, Size: len(a.Data), ID: a.ID, Text: preview(a)})
+	inline := mailbox.InlineParts(m.Pictures())
+	for i, a := range m.Attachments {
+		v.Attachments = append(v.Attachments, part{
+			Name: a.Name, Type: a.Type, Size: len(a.Data), ID: a.ID, Text: preview(a), Inline: inline[&m.Attachments[i]],
+		})
 	}
 	return v
 }

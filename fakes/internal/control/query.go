@@ -18,6 +18,7 @@ var windowNames = []string{"since", "limit", "tail", "format", "running"}
 var parameters = map[string][]string{
 	"/ledger":                     append(ledger.FilterNames(), windowNames...),
 	"/log":                        append(ledger.FilterNames(), windowNames...),
+	"/attempts":                   append([]string{"q", "recipient"}, attemptsNames...),
 	"/events":                     {"since"},
 	"/decisions":                  {"since"},
 	"/verdict":                    {"key", "only"},

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"io"
 	"net/textproto"
@@ -31,14 +30,13 @@ type Content struct {
 	sent     []byte
 }
 
-// Summary is what a list shows of the content.
+// Summary is what Mailpit's list shows of the content.
 type Summary struct {
 	Snippet     string
 	Attachments int
 	Problem     string
 
 	inline int
-	digest [sha256.Size]byte // of the decoded content
 }
 
 // Content parses the message.
@@ -145,13 +143,6 @@ func (m *Message) Summary() *Summary {
 	}
 	c := m.content(false)
 	s := &Summary{Snippet: c.snippet(), Attachments: len(c.Attachments), Problem: c.Problem, inline: c.embedded}
-	h := sha256.New()
-	_, _ = fmt.Fprint(h, len(c.Text), c.Text, len(c.HTML), c.HTML) // a hash takes everything
-	for _, p := range c.Parts() {
-		_, _ = fmt.Fprintf(h, "%q %d ", p.FileName, len(p.Content))
-		_, _ = h.Write(p.Content)
-	}
-	h.Sum(s.digest[:0])
 	m.summary.Store(s)
 	return s
 }
@@ -201,7 +192,8 @@ func addressesAndSubject(fields textproto.MIMEHeader) (words []string) {
 
 var (
 	hiddenElements = strings.Fields("script style title noscript")
-	blockElements  = strings.Fields("address article aside blockquote div dl dt footer h1 h2 h3 h4 h5 h6 header hr li " +
+	// blockElements are Mailpit's, which lacks some.
+	blockElements = strings.Fields("address article aside blockquote div dl dt footer h1 h2 h3 h4 h5 h6 header hr li " +
 		"main nav ol p pre table td tfoot th thead ul video")
 )
 

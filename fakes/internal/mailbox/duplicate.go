@@ -48,7 +48,7 @@ func (m *Message) copiesIn(earlier []*Message) int {
 	}
 	n := 0
 	for _, other := range earlier[max(len(earlier)-maxCompared, 0):] {
-		if s := m.Summary(); s.Problem == "" && s.digest == other.Summary().digest {
+		if s := m.Shown(); s.isWhole && s.digest == other.Shown().digest {
 			n++
 		}
 	}

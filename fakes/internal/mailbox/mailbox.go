@@ -7,7 +7,7 @@
 //   - Deleting a message leaves the ledger's rows alone, and an ID is never used again.
 //   - What is cached of a message goes when the ledger drops it. Searchable text has a limit of its own.
 //
-// It imports nothing of this module but the packages ledger and decode.
+// It imports nothing of this module but the packages of fakes/ below it.
 package mailbox
 
 import (
@@ -55,8 +55,8 @@ type Message struct {
 	tags    atomic.Pointer[[]string] // nil while they are those of the header
 	header  atomic.Pointer[Header]
 	summary atomic.Pointer[Summary]
-	snippet atomic.Pointer[string] // as the page shows it
-	copy    atomic.Int64           // 0 until it is known
+	shown   atomic.Pointer[Shown]
+	copy    atomic.Int64 // 0 until it is known
 	deleted atomic.Bool
 
 	mailpitText, shownText atomic.Pointer[string] // what a bare term searches

@@ -116,13 +116,13 @@ func TestThePageFindsWhatItShows(t *testing.T) {
 		"csvword": 1, "innerword": 1, "a-17": 1, "schöne": 1, "bob@x": 1, "from:shop@x": 2, "crimson": 0, "multipart": 0,
 	} {
 		s.Search(query(t, search)) // Mailpit's text must not take the place of the page's
-		q, err := query(t, search).AsShown()
+		q, err := ParseShownQuery(search, "")
 		require.NoError(t, err)
 		require.Len(t, s.Search(q), want, search)
 	}
-	require.Equal(t, "Schöne Tage", s.All()[1].ShownSnippet())
+	require.Equal(t, "Schöne Tage", s.All()[1].Shown().Snippet)
 	for _, search := range []string{"to:", "ticket after:", `""`} {
-		_, err := query(t, search).AsShown()
+		_, err := ParseShownQuery(search, "")
 		require.Error(t, err, search)
 	}
 }

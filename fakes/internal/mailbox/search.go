@@ -50,9 +50,6 @@ func (c *candidate) contains(text string) bool {
 			c.searched = new(extract(c.Message))
 		}
 	}
-	if c.asShown {
-		text = asRead(text)
-	}
 	return strings.Contains(*c.searched, text)
 }
 
@@ -106,17 +103,14 @@ func (q Query) CheckComplete() error {
 	return nil
 }
 
-// AsShown makes q a search of the page. Its bare terms find all that the page shows of an email, and each term
-// needs a value.
-func (q Query) AsShown() (Query, error) {
-	q.asShown = true
-	return q, q.CheckComplete()
-}
-
 const maxTerms = 100
 
 // ParseQuery reads a search. Dates without a zone are in the named one, or else in the local one.
 func ParseQuery(search, zone string) (Query, error) {
+	return parseQuery(search, func(word string) (term, error) { return parseTerm(word, zone) })
+}
+
+func parseQuery(search string, parse func(word string) (term, error)) (Query, error) {
 	var q Query
 	words := split(search)
 	if len(words) > maxTerms {
@@ -131,7 +125,7 @@ func ParseQuery(search, zone string) (Query, error) {
 		if negated {
 			word = word[1:]
 		}
-		t, err := parseTerm(word, zone)
+		t, err := parse(word)
 		t.negated = negated
 		switch {
 		case err != nil:
@@ -205,7 +199,7 @@ func hasInline(c *candidate) bool { return c.Summary().inline > 0 }
 
 // prefixes are the terms whose value is a text, which they get normalized.
 var prefixes = map[string]func(c *candidate, value string) bool{
-	"from":       isFrom,
+	"from":       func(c *candidate, v string) bool { return strings.Contains(c.Header().from, v) },
 	"to":         func(c *candidate, v string) bool { return strings.Contains(c.Header().to, v) },
 	"cc":         func(c *candidate, v string) bool { return strings.Contains(c.Header().cc, v) },
 	"bcc":        func(c *candidate, v string) bool { return strings.Contains(c.Header().bcc, v) },
@@ -218,15 +212,6 @@ var prefixes = map[string]func(c *candidate, value string) bool{
 		h := c.Header()
 		return slices.ContainsFunc([]string{h.to, h.from, h.cc, h.bcc, h.replyTo}, func(s string) bool { return strings.Contains(s, v) })
 	},
-}
-
-// isFrom goes by the envelope where the page does, which is when the header names no sender.
-func isFrom(c *candidate, value string) bool {
-	h := c.Header()
-	if c.asShown && h.From.Name == "" && h.From.Address == "" {
-		return strings.Contains(normalize(c.Sender), value)
-	}
-	return strings.Contains(h.from, value)
 }
 
 func parseTerm(word, zone string) (term, error) {

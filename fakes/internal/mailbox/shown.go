@@ -2,57 +2,86 @@ package mailbox
 
 import (
 	"cmp"
-	"maps"
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"golang.org/x/net/html"
-	"golang.org/x/text/unicode/norm"
 
 	"mailproof/fakes/decode"
+	"mailproof/fakes/internal/markup"
 )
 
-// ShownSnippet is the beginning of the body as the page shows it. Mailpit's parser may read it otherwise.
-func (m *Message) ShownSnippet() string {
-	if snippet := m.snippet.Load(); snippet != nil {
-		return *snippet
-	}
-	raw, _ := m.stored()
-	email := m.box.Decode(raw)
-	snippet := shorten(cmp.Or(collapse(renderedText(email.HTML)), collapse(email.Text)))
-	m.snippet.Store(&snippet)
-	return snippet
+// Shown is what the page's list shows of the content. Mailpit's parser may read it otherwise: see [Summary].
+type Shown struct {
+	Snippet     string
+	Attachments int // without the pictures of the HTML
+
+	pictures int
+	isWhole  bool
+	digest   [sha256.Size]byte // of what the recipient sees
 }
 
-// shownSearchText is what a bare term searches on the page: all that the page shows of the email.
-func (m *Message) shownSearchText() string {
-	raw, _ := m.stored()
-	email := m.box.Decode(raw)
-	texts := append(addressesAndSubject(m.fields(raw)), textsOf(email)...)
-	for _, a := range email.Attachments {
-		if a.Type == "message/rfc822" || a.Type == "message/global" {
-			texts = append(texts, textsOf(m.box.Decode(a.Data))...)
-		}
+// Shown is computed once.
+func (m *Message) Shown() *Shown {
+	if s := m.shown.Load(); s != nil {
+		return s
 	}
-	return normalize(asRead(strings.Join(texts, " ")))
+	raw, problem := m.stored()
+	email := m.box.Decode(raw)
+	pictures := email.Pictures()
+	inline := InlineParts(pictures)
+	s := &Shown{
+		Snippet:     shorten(cmp.Or(collapse(renderedText(email.HTML)), collapse(email.Text))),
+		Attachments: len(email.Attachments) - len(inline), pictures: len(inline),
+		isWhole: problem == "", digest: digestOf(email, pictures),
+	}
+	m.shown.Store(s)
+	return s
 }
 
-// textsOf leaves out the headers that describe the MIME structure, whose words are in every email.
-func textsOf(email decode.Message) []string {
-	texts := append(email.Links(), email.Text, renderedText(email.HTML))
-	for _, name := range slices.Sorted(maps.Keys(email.Header)) {
-		if strings.HasPrefix(name, "Content-") || name == "Mime-Version" {
-			continue
-		}
-		for _, value := range email.Header[name] {
-			texts = append(texts, decode.Header(value))
+// InlineParts returns the parts that the pictures show. All others are attachments, whatever they call themselves.
+func InlineParts(pictures []decode.Picture) map[*decode.Attachment]bool {
+	inline := map[*decode.Attachment]bool{}
+	for _, p := range pictures {
+		if p.Part != nil && !p.IsLink {
+			inline[p.Part] = true
 		}
 	}
-	for _, a := range email.Attachments {
-		texts = append(texts, a.Name, a.Text())
+	return inline
+}
+
+// digestOf names a part by its position, because many libraries draw a new Content-ID each time they write an email.
+// Some also use it as the picture's name.
+func digestOf(email decode.Message, pictures []decode.Picture) (digest [sha256.Size]byte) {
+	h := sha256.New() // it takes everything
+	inline := InlineParts(pictures)
+	positions := map[*decode.Attachment]int{}
+	var mentions []string
+	for i, a := range email.Attachments {
+		positions[&email.Attachments[i]] = i
+		if a.ID != "" {
+			mentions = append(mentions, "cid:"+a.ID, fmt.Sprint("cid:", i))
+		}
+		if inline[&email.Attachments[i]] {
+			a.Name = ""
+		}
+		_, _ = fmt.Fprintf(h, "%q %d ", a.Name, len(a.Data))
+		_, _ = h.Write(a.Data)
 	}
-	return texts
+	text := strings.NewReplacer(mentions...).Replace(email.Text)
+	_, _ = fmt.Fprint(h, len(text), " ", text)
+	done := 0
+	for _, p := range pictures {
+		if p.Part != nil {
+			_, _ = fmt.Fprint(h, email.HTML[done:p.From], "cid:", positions[p.Part])
+			done = p.To
+		}
+	}
+	_, _ = fmt.Fprint(h, email.HTML[done:])
+	h.Sum(digest[:0])
+	return digest
 }
 
 // renderedText is the text of HTML as a browser shows it: only a line break or a block separates words.
@@ -69,20 +98,10 @@ func renderedText(source string) string {
 		case token.Data == "noscript":
 			z.NextIsNotRawText() // the page runs no scripts, so it shows the content
 			continue
-		case token.Data == "br", token.Data == "img", slices.Contains(blockElements, token.Data):
+		case markup.SeparatesWords(token):
 			text.WriteByte(' ')
 		}
 		hidden = kind == html.StartTagToken && slices.Contains(hiddenElements, token.Data)
 	}
 	return text.String()
-}
-
-// asRead removes the differences that a reader cannot see, such as soft hyphens and decomposed accents.
-func asRead(text string) string {
-	return norm.NFC.String(strings.Map(func(r rune) rune {
-		if unicode.Is(unicode.Cf, r) {
-			return -1
-		}
-		return r
-	}, text))
 }

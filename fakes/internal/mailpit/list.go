@@ -102,12 +102,13 @@ func fromPage(r *http.Request) bool { return r.URL.Query().Get("as") == "page" }
 // find runs a search, within the request's parameter before if it has one.
 func (a *API) find(r *http.Request, search string) ([]*mailbox.Message, error) {
 	params := r.URL.Query()
-	q, err := mailbox.ParseQuery(search, params.Get("tz"))
+	parse := mailbox.ParseQuery
+	if fromPage(r) {
+		parse = mailbox.ParseShownQuery
+	}
+	q, err := parse(search, params.Get("tz"))
 	if err == nil && r.Method == http.MethodDelete {
 		err = q.CheckComplete()
-	}
-	if err == nil && fromPage(r) {
-		q, err = q.AsShown()
 	}
 	if err != nil {
 		return nil, err
@@ -166,7 +167,8 @@ func (a *API) writeList(w http.ResponseWriter, r *http.Request, found, shown []*
 	for i, m := range shown {
 		rows[i] = rowOf(m)
 		if fromPage(r) {
-			rows[i].Snippet = m.ShownSnippet()
+			rows[i].Snippet = m.Shown().Snippet
+			rows[i].Attachments = m.Shown().Attachments
 		}
 	}
 	return writeJSON(w, map[string]any{

@@ -48,11 +48,13 @@ function drawView(current) {
 }
 
 function drawConnection(text, tone) {
+  const isBack = $('live').textContent === 'offline' && tone === 'ok';
+  if (isBack) $('error').hidden = true;
   if ($('live').textContent !== text) $('live').textContent = text;
   $('live').className = `mark ${tone}`;
 }
 
-let shown = '', shownList = '', latestRefresh = 0;
+let shown = '', latestRefresh = 0;
 
 /** Brings the page up to date. With ifChanged, it reloads the view only if a summary has changed. */
 async function refresh({ ifChanged = false } = {}) {
@@ -75,9 +77,7 @@ async function refresh({ ifChanged = false } = {}) {
     if (overtaken()) return;
     drawView(view);
     draw();
-    const list = JSON.stringify([view, current.q, current.start, current.only]);
-    if (list !== shownList) $(view).scrollTop = 0;
-    shownList = list;
+    returnToPlace(JSON.stringify([view, current.q, current.start, current.only]));
     shown = state;
   } catch (error) {
     drawConnection(error instanceof Offline ? 'offline' : error.message, 'bad');
@@ -97,6 +97,7 @@ $('q').oninput = () => {
   typing = setTimeout(() => {
     if ($('q').value === (route().q ?? '')) return;
     history.pushState(null, '', linkTo({ q: $('q').value, start: '', message: '', row: '' }));
+    leavePlace();
     refresh();
   }, TYPING_MS);
 };
@@ -105,6 +106,7 @@ function navigated() {
   clearTimeout(typing);
   $('q').value = route().q ?? '';
   $('error').hidden = true;
+  leavePlace();
   return refresh();
 }
 addEventListener('hashchange', navigated);

@@ -87,7 +87,7 @@ function action(change) {
       await change();
       $('error').hidden = true;
     } catch (error) {
-      $('error').textContent = error.message;
+      $('error').textContent = error instanceof Offline ? 'The inbox did not answer, so that may not have been done.' : error.message;
       $('error').hidden = false;
     }
     running = false;
@@ -133,4 +133,18 @@ function linkRows(body, parameter) {
     row.querySelector('a.subject').href = linkTo({ [parameter]: row.dataset.id });
     row.classList.toggle('open', row.dataset.id === open);
   }
+}
+
+/** How many rows of a list come before the page that a route's start names. */
+const firstOf = start => Math.min(Math.max(0, parseInt(start) || 0), Number.MAX_SAFE_INTEGER);
+
+/** Draws a list's links to its newer and older page. A page beyond the end gives way to the first. */
+function drawPages(list, first, size, total) {
+  if (first > 0 && first >= total) location.replace(linkTo({ start: '' }));
+  const pages = list.querySelector('.pages'), [newer, older] = pages.children;
+  pages.hidden = first === 0 && total <= size;
+  newer.hidden = first === 0;
+  newer.href = linkTo({ start: Math.max(0, first - size) });
+  older.hidden = first + size >= total;
+  older.href = linkTo({ start: first + size });
 }

@@ -44,14 +44,13 @@ function noMessages(query) {
 
 /** Loads the list, and returns the function that draws it. */
 async function loadMessages({ q, start }) {
-  const query = q?.trim(), first = Math.max(0, parseInt(start) || 0), range = { start: first, limit: PAGE_SIZE };
+  const query = q?.trim(), first = firstOf(start), range = { start: first, limit: PAGE_SIZE };
   const list = await api(query ? asShown('search', { query, ...range }) : asShown('messages', range)).catch(error => {
     if (error.status !== 400) throw error;
     return { messages: [], messages_count: 0, error };
   });
   return () => {
     const total = list.messages_count, last = first + list.messages.length;
-    if (first > 0 && first >= total) location.replace(linkTo({ start: '' }));
     drawList($('message-rows'), list.messages, messageRow);
     linkRows($('message-rows'), 'message');
     $('message-count').textContent = total > PAGE_SIZE ? `${first + 1}–${last} of ${total.toLocaleString('en')}` : count(total, query ? 'result' : 'message');
@@ -59,11 +58,7 @@ async function loadMessages({ q, start }) {
     $('delete-all').disabled = $('read-all').disabled = total === 0;
     $('no-messages').hidden = total > 0;
     $('no-messages').replaceChildren(...(list.error ? [list.error.message] : noMessages(query)));
-    $('pages').hidden = total <= PAGE_SIZE;
-    $('newer').hidden = first === 0;
-    $('newer').href = linkTo({ start: Math.max(0, first - PAGE_SIZE) });
-    $('older').hidden = last >= total;
-    $('older').href = linkTo({ start: last });
+    drawPages($('messages'), first, PAGE_SIZE, total);
   };
 }
 

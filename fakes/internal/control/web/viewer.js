@@ -1,8 +1,7 @@
 'use strict';
 // One message, or one attempt with the email that it stored.
 
-const MAX_TEXT = 1_000_000, MAX_LINKS = 1000, MAX_TIMELINE = 100, MAX_TIMELINE_RECIPIENTS = 10;
-const WEB_LINK = /(https?:\/\/[^\s<>"]*[^\s<>"'.,;:!?)\]](?:(?<=:\/\/[^\s<>"]*\([^\s<>"()]*)\))?)/i; // with a ")" that closes its own "("
+const MAX_TEXT = 1_000_000, MAX_LINKS = 1000, MAX_TIMELINE = 100, MAX_TIMELINE_RECIPIENTS = 10, MAX_TIMELINE_SEARCHED = 2000;
 const REMOTE_IMAGE = /(?:src|srcset|background|url)\s*[=(]\s*(?:["']|&quot;)?\s*(?:https?:)?\/\/(?!(?:127\.0\.0\.1|(?:[\w.-]+\.)?localhost)[:/])/i;
 const WIDTHS = { Phone: '375px', Tablet: '768px', Full: '100%' };
 const IMAGE_TYPE = /^image\/(png|jpeg|gif|webp)$/, MAX_THUMBNAILS = 50;
@@ -16,11 +15,16 @@ const preview = { width: 'Full', remoteImages: storage.mailproofRemoteImages ===
 const notice = text => el('p', { className: 'banner warn' }, text);
 const scrolling = (...children) => el('div', { className: 'scroll' }, ...children);
 const cutNotice = text => text.length > MAX_TEXT && notice(`Only the first ${count(MAX_TEXT, 'character')} are shown. Download the email to see the rest.`);
-const linkOrText = url => /^(https?|mailto|tel):/i.test(url) ? newTab(url, url) : url;
+const linkOrText = (url, text = url) => /^(https?|mailto|tel):/i.test(url) ? newTab(url, text) : text;
 
-function textPane(text) {
+function textPane(text, links) {
   const pre = el('pre', { dir: 'auto', className: 'prose' });
-  text.slice(0, MAX_TEXT).split(WEB_LINK).forEach((piece, i) => pre.append(i % 2 && i < 2 * MAX_LINKS ? newTab(piece, piece) : piece));
+  let done = 0;
+  for (const { from, to, url } of links.filter(link => link.to <= MAX_TEXT).slice(0, MAX_LINKS)) {
+    pre.append(text.slice(done, from), linkOrText(url, text.slice(from, to)));
+    done = to;
+  }
+  pre.append(text.slice(done, MAX_TEXT));
   return scrolling(cutNotice(text), pre);
 }
 
@@ -69,15 +73,14 @@ function attachmentsPane(mail, attachments) {
 /** The tabs of a stored email, as [label, function that makes the pane]. */
 function emailTabs(mail, message) {
   if (!mail) return [];
-  const text = mail.text || message?.Text || '';
+  const text = mail.text || mail.generated_text || '';
   const found = message ?? { Links: [], Codes: [] };
-  const inlineIDs = new Set(message?.Inline.map(part => part.ContentID));
-  const files = mail.attachments.map(file => ({ ...file, inline: inlineIDs.has(file.content_id) }));
+  const files = mail.attachments;
   const inline = files.filter(file => file.inline).length;
   return [
     mail.has_html && ['HTML', () => htmlPane(mail, message)],
     message?.HTML && ['HTML source', () => sourcePane(message.HTML)],
-    (text || !mail.has_html) && ['Text', () => textPane(text)],
+    (text || !mail.has_html) && ['Text', () => textPane(text, mail.text_links)],
     found.Links.length + found.Codes.length > 0 && [found.Links.length ? `Links (${found.Links.length})` : 'Codes', () => linksPane(found)],
     files.length > 0 && [`Attachments (${files.length - inline}${inline ? ` + ${inline} inline` : ''})`, () => attachmentsPane(mail, files)],
     ['Headers', () => scrolling(fields([...mail.headers, ...mail.other_headers]))],
@@ -120,11 +123,15 @@ function summary(title, pairs, labels, problem) {
     ...(problem ? problem.split('\n').map(notice) : []));
 }
 
+/** ids has the row of each recipient. */
 async function attemptsPane(recipients, ids) {
-  const queries = recipients.slice(0, MAX_TIMELINE_RECIPIENTS).map(recipient => ledgerRows({ recipient }));
-  const [lists] = await Promise.all([Promise.all(queries), loadMarks()]);
-  const rows = lists.flatMap(({ rows }) => attemptsOfEmail(rows, ids).slice(-MAX_TIMELINE));
-  return scrolling(el('p', { className: 'dim' }, 'Attempts with this recipient and subject or key, oldest first.'), timeline(rows.sort((a, b) => a.id - b.id), ids));
+  const lists = await Promise.all([...new Set(recipients)].slice(0, MAX_TIMELINE_RECIPIENTS)
+    .map(recipient => findAttempts({ recipient, around: ids[recipients.indexOf(recipient)], limit: MAX_TIMELINE_SEARCHED })));
+  const attempts = lists.flatMap(({ rows }) => {
+    const all = attemptsOfEmail(rows, ids), own = all.findIndex(({ row }) => ids.includes(row.id));
+    return all.slice(0, Math.max(MAX_TIMELINE, own + MAX_TIMELINE / 2)).slice(-MAX_TIMELINE);
+  });
+  return scrolling(el('p', { className: 'dim' }, 'Attempts with this recipient and subject or key, oldest first.'), timeline(attempts.sort(oldestFirst), ids));
 }
 
 /** The body of an old email may be gone while its row stays. */
@@ -159,7 +166,7 @@ async function messageView({ id }) {
       ['From', addresses([message.From]) || message.Mailproof.Sender], ['To', addresses(message.To)], ['Cc', addresses(message.Cc)], ['Bcc', addresses(message.Bcc)],
       ['Reply-To', addresses(message.ReplyTo)], ['Date', `${new Date(message.Date).toLocaleString()} · ${bytes(message.Size)}`],
     ], marks(...messageMarks(message)), problem),
-    tabs: [...emailTabs(mail, message), ['Attempts', () => attemptsPane([...new Set(message.Mailproof.Recipients)], rows)]],
+    tabs: [...emailTabs(mail, message), ['Attempts', () => attemptsPane(message.Mailproof.Recipients, rows)]],
   };
 }
 
@@ -167,21 +174,22 @@ async function messageView({ id }) {
 let viewing = { name: '' };
 
 async function attemptState(id, opened) {
-  const { q, only } = route();
-  const row = (await attemptsFor({ q, only })).rows.find(row => String(row.id) === id);
+  const [attempt] = /^[1-9]\d{0,14}$/.test(id) ? (await findAttempts({ around: id, limit: 1 })).rows : [];
+  const row = attempt?.row;
   opened.began ??= row?.from;
   const replaced = row && row.from !== opened.began;
   if (replaced) throw new Error('This attempt is gone: the inbox was reset or restarted.');
-  if (!row) throw new Error(`Attempt ${id} is not among those listed.`);
-  return withMarks(row);
+  if (!row) throw new Error(`The ledger has no attempt ${id}.`);
+  return attempt;
 }
 
-async function attemptView({ row }) {
+async function attemptView(attempt) {
+  const { row } = attempt;
   const { mail, problem } = row.stored ? await storedEmail(row.id) : {};
-  const attempts = () => row.recipient ? attemptsPane([row.recipient], [row.id]) : scrolling(timeline([row], []));
+  const attempts = () => row.recipient ? attemptsPane([row.recipient], [row.id]) : scrolling(timeline([attempt], []));
   return {
     tools: [download(mail)],
-    head: summary(attemptTitle(row), [['From', row.sender], ['To', row.recipient], ['Key', row.key]], attemptMarks(row), problem),
+    head: summary(attemptTitle(row), [['From', row.sender], ['To', row.recipient], ['Key', row.key]], attemptMarks(attempt), problem),
     tabs: [['Attempts', attempts], ...emailTabs(mail, null)],
   };
 }
@@ -205,7 +213,9 @@ async function drawViewer({ message, row }, changed) {
   function show(drawn, parts) {
     if (drawn !== opened.drawn) $('viewer').replaceChildren(...parts);
     opened.drawn = drawn;
+    if ($('viewer').hidden === !name) return;
     $('viewer').hidden = !name;
+    scrollToPlace();
   }
   if (!name) return show('nothing', []);
   try {
