@@ -104,7 +104,7 @@ WHERE NOT h.parked AND starts_with(h.subject, 'booking:') AND h.created_at < sta
   AND cancellation_of(substr(h.subject, length('booking:') + 1), h.generation, '') = 'stored'`
 
 	receivedSQL = `-- received
-SELECT cancellation_of($1, $2, $3) <> 'none'`
+SELECT cancellation_of($1, $2, $3)`
 
 	ofRowSQL = `-- holds_of_row
 SELECT subject, parked, created_at FROM cancellation_holds
@@ -181,12 +181,20 @@ func Release(ctx context.Context, db delivery.DB) error {
 	return nil
 }
 
-// Received reports whether a cancellation names the row, be it stored or held.
-func Received(ctx context.Context, db delivery.DB, r delivery.Row) (bool, error) {
+// Cancellation is how far the cancellation of a message has come. It may be neither of these: then there is none.
+type Cancellation string
+
+const (
+	Stored Cancellation = "stored"
+	Held   Cancellation = "held" // received, and not stored
+)
+
+// Received returns the cancellation that names the row.
+func Received(ctx context.Context, db delivery.DB, r delivery.Row) (Cancellation, error) {
 	rows, _ := db.Query(ctx, receivedSQL, r.BookingID, r.Generation, r.DedupeKey) // CollectExactlyOneRow returns its error
-	received, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[bool])
+	received, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[Cancellation])
 	if err != nil {
-		return false, fmt.Errorf("find the cancellation of %s: %w", r.DedupeKey, err)
+		return "", fmt.Errorf("find the cancellation of %s: %w", r.DedupeKey, err)
 	}
 	return received, nil
 }

@@ -50,7 +50,7 @@ func (a action) For(path, user string) action {
 var sendsNothing = notice{neutral, "No duplicate: nothing is sent."}
 
 // noticeOf confirms an action for as long as that is still true, because a reload asks for the notice again.
-func noticeOf(done string, r delivery.Row, traced trace.Mail, m message) notice {
+func noticeOf(done string, traced trace.Mail, m message) notice {
 	isWaiting := func(s summary) bool { return s.Tone == waiting }
 	isDiscard := done == "discard" || done == "discard-unknown"
 	switch {
@@ -58,7 +58,7 @@ func noticeOf(done string, r delivery.Row, traced trace.Mail, m message) notice 
 		return notice{neutral, "Replayed. Reload in a moment to see the outcome."}
 	case done == "send-again" && slices.ContainsFunc(m.Others, isWaiting):
 		return notice{neutral, "A copy is on its way. Reload in a moment to see the outcome."}
-	case isDiscard && factsOf(r, traced).IsDiscarded():
+	case isDiscard && traced.Facts.IsDiscarded():
 		return notice{good, "Discarded."}
 	case done == "found" && isAudited(traced, done) && m.Tone == good:
 		return notice{good, "Recorded as arrived."}
@@ -72,7 +72,7 @@ func isAudited(traced trace.Mail, action string) bool {
 	return slices.ContainsFunc(traced.Audit, func(e dlq.Entry) bool { return e.Action == action })
 }
 
-func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, state string) (all []action) {
+func actionsOf(r delivery.Row, traced trace.Mail, m message, state string) (all []action) {
 	offer := func(when bool, do, label, effect string, risk notice) {
 		if when {
 			all = append(all, action{Do: do, Label: label, Effect: effect, Risk: risk, Target: r.DedupeKey, State: state})
@@ -80,7 +80,8 @@ func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, sta
 	}
 	dead := r.Status == delivery.Dead
 	unknown := r.Status == delivery.Unknown
-	open := !factsOf(r, traced).IsDiscarded()
+	open := !traced.Facts.IsDiscarded()
+	cancelled := traced.Facts.IsCancelled()
 	sendable := r.Recipient != "" && !cancelled
 	repeatable := r.Status == delivery.Sent || r.Status == delivery.Expired || unknown
 	kept := " Its content is deleted after the retention."
@@ -92,7 +93,7 @@ func actionsOf(r delivery.Row, traced trace.Mail, m message, cancelled bool, sta
 	if !open {
 		replays = "It was discarded, and this overrules that decision. " + replays
 	}
-	offer(dead && sendable, "replay", "Replay", replays, risk)
+	offer(dead && sendable && !traced.Facts.HasMalformedRecipient(), "replay", "Replay", replays, risk)
 	copyable := repeatable && sendable
 	copiesTo := "the same recipient"
 	if newest := len(m.Others) - 1; newest >= 0 && m.Others[newest].To != r.Recipient {

@@ -34,13 +34,16 @@ type summary struct {
 	Key, Kind, To string
 	Created       time.Time
 	Deleted       bool // only its key and outcome are left
-	// TicketCancelled is set in a list, where the answer does not tell of the cancellation.
-	TicketCancelled bool
+	Notes         []trace.Note
 }
 
-// summarise needs the reports and the audit of m.
-func summarise(r delivery.Row, m trace.Mail) summary {
-	return summary{answer: answerOf(r, m), Key: r.DedupeKey, Kind: kindOf(r), To: r.Recipient, Created: r.CreatedAt}
+func summarise(facts trace.Facts) summary {
+	r := facts.Row
+	a := facts.Answer()
+	return summary{
+		answer: answer{a.Tone, a.Short, a.Text, quoteOf(a.Reply, r.Payload)}, Notes: a.Notes,
+		Key: r.DedupeKey, Kind: kindOf(r), To: r.Recipient, Created: r.CreatedAt,
+	}
 }
 
 func summariseDeleted(r delivery.Row) summary {
@@ -48,8 +51,6 @@ func summariseDeleted(r delivery.Row) summary {
 	a := answer{Tone: kept.Tone, Short: kept.Short, Text: kept.Text}
 	return summary{answer: a, Key: r.DedupeKey, Kind: "Message", Created: cmp.Or(r.CreatedAt, r.ChangedAt), Deleted: true}
 }
-
-func isTicket(r delivery.Row) bool { return r.BookingID != "" && !contract.IsRequestKey(r.DedupeKey) }
 
 // kindOf names a message by its template or campaign. A subject may have a code.
 func kindOf(r delivery.Row) string {
@@ -64,9 +65,9 @@ func kindOf(r delivery.Row) string {
 		kind += " of the campaign “" + *r.CampaignID + "”"
 	case r.Type == contract.Marketing:
 		kind = "Marketing email"
-	case isTicket(r) && r.Generation > 1:
+	case trace.IsTicket(r) && r.Generation > 1:
 		kind += " with confirmation " + strconv.Itoa(r.Generation) + " of the reopened booking " + r.BookingID
-	case isTicket(r):
+	case trace.IsTicket(r):
 		kind += " with the confirmation of " + r.BookingID
 	case request.Template != "":
 		kind += " “" + request.Template + "”"
@@ -75,25 +76,6 @@ func kindOf(r delivery.Row) string {
 		kind += ", sent again"
 	}
 	return kind
-}
-
-func factsOf(r delivery.Row, m trace.Mail) trace.Facts {
-	return trace.Facts{
-		Row: r, Attempts: m.FailedAttempts, Audit: m.Audit, Reports: m.Reports,
-		DeliveredAt: m.DeliveredAt, DeliveredDespiteBounce: m.DeliveredDespiteBounce,
-	}
-}
-
-func answerOf(r delivery.Row, m trace.Mail) answer {
-	a := factsOf(r, m).Answer()
-	return answer{a.Tone, a.Short, a.Text, quoteOf(a.Reply, r.Payload)}
-}
-
-// noteHold corrects the answer about an unsettled message that a cancellation holds.
-func (a *answer) noteHold(r delivery.Row) {
-	held := trace.Answer{Text: a.Text}
-	held.NoteHold(r)
-	a.Text = held.Text
 }
 
 func relative(t time.Time) string {

@@ -13,10 +13,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/delivery/holds"
 	"mailproof/system/ops/trace"
-	"mailproof/system/outcome/resendhook"
-	"mailproof/system/sending/dlq"
 	"mailproof/system/sending/failover"
 )
 
@@ -79,12 +76,12 @@ func (p *page) messageIn(ctx context.Context, state, key, done string) (screen, 
 		return problem(http.StatusNotFound, "No message has this key", "Finished messages are deleted after "+trace.Span(p.Retention)+"."), err
 	}
 	r := sendings[i]
-	traced, err := trace.Tracer{Store: p.store, Audit: dlq.Audit{DB: p.Pool}, Reports: resendhook.Reports{DB: p.Pool}}.Mail(ctx, r)
+	traced, err := p.tracer.Mail(ctx, r)
 	if err != nil {
 		return screen{}, err
 	}
 	m := message{
-		summary: summarise(r, traced), Timeline: timelineOf(r, traced), Booking: r.BookingID, Status: string(r.Status), Lane: r.Type.Lane(),
+		summary: summarise(traced.Facts), Timeline: timelineOf(r, traced), Booking: r.BookingID, Status: string(r.Status), Lane: r.Type.Lane(),
 		ProviderID: identifier(traced.ProviderID, r.Payload), Attempts: r.Attempts, AttemptLimit: r.AttemptLimit,
 	}
 	if r.Provider != "" || p.Router != nil && r.Token > 0 && r.Channel == contract.Email {
@@ -93,22 +90,25 @@ func (p *page) messageIn(ctx context.Context, state, key, done string) (screen, 
 	if m.Others, err = p.summaries(ctx, slices.Delete(sendings, i, i+1)); err != nil {
 		return screen{}, err
 	}
-	cancelled, err := p.addCancellation(ctx, r, &m)
-	if err != nil {
+	for i := range m.Others {
+		m.Others[i].Notes = nil // they stand above
+	}
+	if err := p.addCancellation(ctx, traced.Facts, &m); err != nil {
 		return screen{}, err
 	}
 	suppression, err := p.suppression(ctx, r.Recipient)
-	m.Actions = actionsOf(r, traced, m, cancelled, state)
+	m.Actions = actionsOf(r, traced, m, state)
 	m.addRemarks(r, traced, suppression)
 	slices.SortStableFunc(m.Timeline, func(a, b moment) int { return a.At.Compare(b.At) })
-	return screen{Template: "message", Title: m.Kind, Notice: noticeOf(done, r, traced, m), Body: m}, err
+	return screen{Template: "message", Title: m.Kind, Notice: noticeOf(done, traced, m), Body: m}, err
 }
 
-// addCancellation reports whether a cancellation of the message was received.
-func (p *page) addCancellation(ctx context.Context, r delivery.Row, m *message) (bool, error) {
+// addCancellation adds to the timeline when one was received.
+func (p *page) addCancellation(ctx context.Context, facts trace.Facts, m *message) error {
+	r := facts.Row
 	c, err := p.store.CancelOf(ctx, r.BookingID)
 	if err != nil {
-		return false, err
+		return err
 	}
 	if c != nil && c.Generation >= r.Generation {
 		text := "The cancellation of " + r.BookingID + " was received."
@@ -116,19 +116,11 @@ func (p *page) addCancellation(ctx context.Context, r delivery.Row, m *message) 
 			text = "The latest cancellation of " + r.BookingID + " was received, after the booking was reopened."
 		}
 		m.Timeline = append(m.Timeline, moment{At: c.CancelledAt, Text: text})
-		if r.Status == delivery.Sent {
-			m.Remarks = append(m.Remarks, "It was cancelled too late to stop it.")
-		}
 	}
-	held, err := holds.OfRow(ctx, p.db, r)
-	if err != nil {
-		return false, err
+	if len(facts.Holds) > 0 {
+		m.Timeline = append(m.Timeline, moment{At: facts.Holds[0].Since, Text: "A cancellation was received, and put it on hold."})
 	}
-	if len(held) > 0 && !r.Status.Settled() {
-		m.Timeline = append(m.Timeline, moment{At: held[0].Since, Text: "A cancellation was received, and put it on hold."})
-		m.noteHold(r)
-	}
-	return holds.Received(ctx, p.db, r)
+	return nil
 }
 
 func (m *message) addRemarks(r delivery.Row, traced trace.Mail, suppression string) {
@@ -186,7 +178,7 @@ func timelineOf(r delivery.Row, m trace.Mail) (all []moment) {
 		}
 		add(&e.At, text, quote{})
 	}
-	for _, step := range factsOf(r, m).Steps() {
+	for _, step := range m.Facts.Steps() {
 		add(&step.At, step.Text, quoteOf(step.Reply, r.Payload))
 	}
 	for _, a := range m.Alerts {

@@ -154,7 +154,7 @@ func (p *page) addPiles(ctx context.Context, o *overview) error {
 		}
 		add(len(found), kind.pile)
 	}
-	events, err := p.parkedRows(ctx, 0, maxCount+1)
+	events, err := p.openEvents(ctx, 0, maxCount+1)
 	if p.Parked != nil {
 		add(len(events), pile{Link: "parked", Title: "Parked events", Text: "Could not be read or stored", Tone: bad})
 	}

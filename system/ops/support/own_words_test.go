@@ -52,7 +52,7 @@ func TestThePageShowsEachAttemptAndExplainsOnlyWhatItHides(t *testing.T) {
 	s.exec(`UPDATE notifications SET next_attempt_at = now()`)
 	s.attempt("ticket:b1", "DEAD", "permanent at render: "+malformed)
 	page := s.open("ticket:b1").text()
-	require.Regexp(t, "rejected for good.*Attempt 1 failed.*names the recipient.*451 4.3.0: try again later.*[Aa]ttempt 2.*"+malformed, page)
+	require.Regexp(t, "no server was asked.*Attempt 1 failed.*names the recipient.*451 4.3.0: try again later.*[Aa]ttempt 2.*"+malformed, page)
 	require.NotContains(t, page, footnote)
 
 	s.add("ticket:b2", "bob@example.test", "")

@@ -4,11 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"mailproof/system/delivery/holds"
+	"mailproof/system/delivery"
 	"mailproof/system/delivery/parked"
 	"mailproof/system/ops/trace"
 )
@@ -21,72 +22,61 @@ type event struct {
 	Reason   string
 	ParkedAt time.Time
 	Actions  []action
-
-	DiscardedAt *time.Time
-	DiscardedBy string
 }
 
-// Previous is the position of the page that starts with the event.
-func (e event) Previous() int64 { return e.ID - 1 }
+// linkToEvent leads to the page that starts with an event.
+func linkToEvent(id int64) string { return fmt.Sprint("parked?after=", id-1) }
 
-type parkedRow struct {
-	ID         int64
-	Key        []byte
-	Reason     string
-	ParkedAt   time.Time
-	BookingID  string
-	Generation int
-	DecidedAt  *time.Time
-	Actor      string
+// addParked adds what a search finds only through parked events.
+func (p *page) addParked(ctx context.Context, q trace.Query, l *list) error {
+	events, err := p.tracer.Parked(ctx, q, pageSize+1)
+	if err != nil {
+		return err
+	}
+	l.MoreParked = len(events) > pageSize
+	events = events[:min(len(events), pageSize)]
+	tombstones, err := p.tracer.Tombstones(ctx, events)
+	if err != nil {
+		return err
+	}
+	listed := slices.Concat(l.Messages, l.Referenced)
+	cancelled, err := p.summaries(ctx, slices.DeleteFunc(tombstones, func(r delivery.Row) bool {
+		return slices.ContainsFunc(listed, func(s summary) bool { return s.Key == r.DedupeKey })
+	}))
+	l.Messages = append(l.Messages, cancelled...)
+	var told []trace.Note
+	for _, s := range slices.Concat(listed, cancelled) {
+		told = append(told, s.Notes...)
+	}
+	l.Notes = trace.Untold(events, told)
+	return err
 }
 
-func (p *page) parkedRows(ctx context.Context, after int64, limit int) ([]parkedRow, error) {
+// openEvents returns those that wait for an operator, the oldest first.
+func (p *page) openEvents(ctx context.Context, after int64, limit int) ([]trace.ParkedEvent, error) {
 	if p.Parked == nil {
 		return nil, nil
 	}
-	return collect[parkedRow](ctx, p.db, sqlParked, after, limit)
+	return trace.ReadParked(ctx, p.db, sqlParked, after, limit)
 }
 
-// eventsAbout returns a page of the open and the discarded events that a search finds.
-func (p *page) eventsAbout(ctx context.Context, q trace.Query) (events []event, more bool, err error) {
-	if p.Parked == nil {
-		return nil, false, nil
-	}
-	rows, err := collect[parkedRow](ctx, p.db, sqlParkedAbout, append(q.ParkedArgs(), q.Text, pageSize+1)...)
-	if err != nil {
-		return nil, false, err
-	}
-	return p.events(ctx, rows)
-}
-
-// events returns a page of the rows.
-func (p *page) events(ctx context.Context, rows []parkedRow) (events []event, more bool, err error) {
-	if len(rows) == 0 {
-		return nil, false, nil
-	}
-	bare := make([]parked.Event, min(len(rows), pageSize))
-	for i := range bare {
-		bare[i] = parked.Event{ID: rows[i].ID, BookingID: rows[i].BookingID, Generation: rows[i].Generation}
-	}
-	held, err := holds.OfEvents(ctx, p.db, bare)
-	for _, r := range rows[:len(bare)] {
+func eventsOf(rows []trace.ParkedEvent) (events []event) {
+	for _, r := range rows {
 		e := event{ID: r.ID, Key: identifier(string(r.Key), nil), Reason: redact(r.Reason, nil), ParkedAt: r.ParkedAt}
-		e.DiscardedAt = r.DecidedAt
-		e.DiscardedBy = r.Actor
 		id := strconv.FormatInt(r.ID, 10)
 		replay := action{Do: "replay", Label: "Replay", Effect: "Handles the event as if it arrived now. Fix the cause first.", Target: id}
 		discard := action{Do: "discard", Label: "Discard", Effect: "Gives the event up.", Target: id}
 		replay.Risk = notice{neutral, "No duplicate: a key is sent only once."}
 		discard.Risk = notice{unsure, "Nothing is sent. If the event asks for a message, the recipient will not get it."}
-		if h, ok := held[r.ID]; ok {
-			e.Holds = h.String()
+		if r.Hold != nil {
+			e.Holds = r.Hold.String()
 			replay.Risk = notice{neutral, "Nothing is sent: this cancels the messages of " + e.Holds + "."}
 			discard.Risk = notice{bad, "This sends the waiting messages of " + e.Holds + ", although it was cancelled."}
 		}
 		e.Actions = []action{replay, discard}
 		events = append(events, e)
 	}
-	return events, len(rows) > pageSize, err
+	return events
 }
 
 var eventNotices = map[string]notice{
@@ -96,16 +86,16 @@ var eventNotices = map[string]notice{
 
 func (p *page) parkedEvents(ctx context.Context, after string, n notice) (screen, error) {
 	from, _ := strconv.ParseInt(after, 10, 64) // anything else is the start
-	rows, err := p.parkedRows(ctx, from, pageSize+1)
+	rows, err := p.openEvents(ctx, from, pageSize+1)
 	if err != nil {
 		return screen{}, err
 	}
-	events, more, err := p.events(ctx, rows)
+	events := eventsOf(rows[:min(len(rows), pageSize)])
 	l := list{Parked: events}
-	if more {
+	if len(rows) > pageSize {
 		l.Older = fmt.Sprint("?after=", events[len(events)-1].ID)
 	}
-	return screen{Template: "parked", Title: "Parked events", Notice: n, Body: l}, err
+	return screen{Template: "parked", Title: "Parked events", Notice: n, Body: l}, nil
 }
 
 // actOnEvent needs no state: an event is decided once.

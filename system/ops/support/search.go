@@ -12,11 +12,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/delivery/copies"
-	"mailproof/system/delivery/holds"
 	"mailproof/system/ops/trace"
-	"mailproof/system/outcome/resendhook"
-	"mailproof/system/sending/dlq"
 )
 
 const pageSize = 25
@@ -47,6 +43,7 @@ type list struct {
 	Messages    []summary
 	Older       string // the link to the next page
 	Parked      []event
+	Notes       []trace.Note // about the parked events that a search has found, and no message tells of
 	MoreParked  bool
 	Address     string // that was searched for, if more was typed
 	Suppression string
@@ -57,7 +54,7 @@ type list struct {
 }
 
 // IsEmpty reports that a search has found nothing.
-func (l list) IsEmpty() bool { return len(l.Messages)+len(l.Referenced)+len(l.Parked) == 0 }
+func (l list) IsEmpty() bool { return len(l.Messages)+len(l.Referenced)+len(l.Notes) == 0 }
 
 // list runs a statement that returns positions. link is the query string of its first page.
 func (p *page) list(ctx context.Context, link url.Values, after, sql string, args ...any) (list, error) {
@@ -87,44 +84,17 @@ func (p *page) list(ctx context.Context, link url.Values, after, sql string, arg
 func (p *page) summaries(ctx context.Context, rows []delivery.Row) ([]summary, error) {
 	var all []summary
 	for _, r := range rows {
-		var m trace.Mail
-		var err error
-		if r.Status == delivery.Sent {
-			if m.Reports, err = (resendhook.Reports{DB: p.Pool}).Of(ctx, r.ID); err == nil {
-				var delivered copies.Delivery
-				delivered, err = copies.Of(ctx, p.Pool, r.ID)
-				m.DeliveredAt = delivered.ReportedAt
-				m.DeliveredDespiteBounce = delivered.DespiteBounce
-			}
-		}
-		if err == nil && r.Status != delivery.Cancelled {
-			m.Audit, err = dlq.Audit{DB: p.Pool}.Of(ctx, r.ID)
-		}
-		if err == nil && (r.Status == delivery.Dead || r.Status == delivery.Sent) {
-			m.FailedAttempts, err = trace.AttemptsOf(ctx, p.db, r.ID)
-		}
-		var held []holds.Summary
-		if err == nil && !r.Status.Settled() {
-			held, err = holds.OfRow(ctx, p.db, r)
-		}
+		facts, err := p.tracer.Facts(ctx, r)
 		var arrived bool
 		if err == nil && r.Status == delivery.Unknown {
 			err = p.Pool.QueryRow(ctx, sqlArrived, r.ID).Scan(&arrived)
 		}
-		var cancelled bool
-		if err == nil && isTicket(r) {
-			cancelled, err = holds.Received(ctx, p.db, r)
-		}
 		if err != nil {
 			return nil, err
 		}
-		s := summarise(r, m)
-		s.TicketCancelled = cancelled && r.Status.Settled() && r.Status != delivery.Cancelled
+		s := summarise(facts)
 		if arrived {
 			s.Text = strings.Replace(s.Text, trace.AskRecipient, " "+anotherSucceeded, 1)
-		}
-		if len(held) > 0 {
-			s.noteHold(r)
 		}
 		all = append(all, s)
 	}
@@ -155,18 +125,17 @@ func (p *page) find(ctx context.Context, q trace.Query, after string) (list, err
 	if err == nil && after == "" {
 		err = p.addReferenced(ctx, q, "", &l)
 	}
+	if err == nil && after == "" {
+		err = p.addParked(ctx, q, &l)
+	}
 	if q.Address != q.Text {
 		l.Address = q.Address
 	}
 	return l, err
 }
 
-// addContext adds what explains a missing message: a parked event, a suppression, or the retention.
+// addContext adds what explains a missing message: a suppression, or the retention.
 func (p *page) addContext(ctx context.Context, q trace.Query, l *list) (err error) {
-	l.Parked, l.MoreParked, err = p.eventsAbout(ctx, q)
-	if err != nil {
-		return err
-	}
 	l.Suppression, err = p.suppression(ctx, q.Address)
 	if err != nil {
 		return err

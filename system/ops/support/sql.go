@@ -72,19 +72,7 @@ SELECT 'handled', n.id, n.dedupe_key, n.version, $2, $3 FROM notifications n WHE
 
 	// sqlParked reads no body.
 	sqlParked = `-- parked
-SELECT ` + parkedColumns + ` FROM parked_events WHERE decided_at IS NULL AND id > $1 ORDER BY id LIMIT $2`
-
-	// sqlParkedAbout returns the open events of a search and then the discarded ones, each the newest first, at most $4.
-	// The booking ($3) of a cancellation may have been only in its headers.
-	sqlParkedAbout = `-- parked_about
-SELECT ` + parkedColumns + ` FROM parked_events
-WHERE id = ANY(ARRAY(` + trace.ParkedSQL + `
-  UNION ALL
-  SELECT id FROM parked_events WHERE booking_id = $3 AND decided_at IS NULL))
-  AND decision IS DISTINCT FROM 'replayed'
-ORDER BY decided_at DESC NULLS FIRST, id DESC LIMIT $4`
-
-	parkedColumns = `id, record_key, reason, parked_at, coalesce(booking_id, ''), coalesce(generation, 0), decided_at, coalesce(actor, '')`
+SELECT ` + trace.ParkedColumns + ` FROM parked_events WHERE decided_at IS NULL AND id > $1 ORDER BY id LIMIT $2`
 
 	// sqlAccountAlerts returns the newest alert of the last day for each kind in $1 and subject.
 	sqlAccountAlerts = `-- account_alerts

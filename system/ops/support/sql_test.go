@@ -90,7 +90,7 @@ func TestNoStatementScansTheTable(t *testing.T) {
 	e.Explain("handled", sqlHandled, "ticket:11", "olga", "they called")
 	e.Explain("parked", sqlParked, 0, pageSize+1)
 	for _, typed := range []string{"b100", "Guest100@example.test", "0151 10000100"} {
-		found, err := collect[parkedRow](t.Context(), e, sqlParkedAbout, append(trace.ParseQuery(typed).ParkedArgs(), typed, pageSize+1)...)
+		found, err := collect[trace.ParkedEvent](t.Context(), e, trace.ParkedSQL, append(trace.ParseQuery(typed).ParkedArgs(), typed, pageSize+1)...)
 		require.NoError(t, err)
 		require.Len(t, found, 1, typed)
 	}

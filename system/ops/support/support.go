@@ -28,6 +28,7 @@ import (
 	"mailproof/system/delivery/parked"
 	"mailproof/system/ops/readiness"
 	"mailproof/system/ops/trace"
+	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/sending/dlq"
 	"mailproof/system/sending/failover"
@@ -63,15 +64,16 @@ type Config struct {
 
 type page struct {
 	Config
-	store *delivery.Store
-	db    delivery.DB // of the statements in sql.go
+	store  *delivery.Store
+	tracer trace.Tracer
+	db     delivery.DB // of the statements in sql.go
 }
 
 //go:embed page.html style.css
 var files embed.FS
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
-	"clock": trace.Clock, "relative": relative, "span": trace.Span, "join": strings.Join,
+	"clock": trace.Clock, "relative": relative, "span": trace.Span, "join": strings.Join, "linkToEvent": linkToEvent,
 }).ParseFS(files, "page.html"))
 
 // Handler serves everything below /support/.
@@ -79,6 +81,9 @@ func Handler(server *httpserver.Server, cfg Config) http.Handler {
 	p := &page{Config: cfg, store: delivery.New(cfg.Pool, cfg.Delivery), db: cfg.Pool}
 	p.Operator.Store, p.Operator.DB = p.store, cfg.Pool
 	p.Operator.Rows, p.Operator.Discards = p.store, dlq.Audit{DB: cfg.Pool}
+	p.tracer = trace.Tracer{
+		Store: p.store, Audit: dlq.Audit{DB: cfg.Pool}, Reports: resendhook.Reports{DB: cfg.Pool}, Monolith: cfg.Parked == nil, Pause: cfg.Pause,
+	}
 	return server.Browser(cfg.ReadToken, p.serve)
 }
 

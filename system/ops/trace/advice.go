@@ -32,12 +32,14 @@ func advise(s Report) []Advice {
 			add("To find out from the provider's log whether it arrived:", "unknown reconcile --key KEY")
 			add("If that cannot tell, and the recipient has it:", `unknown sent KEY --why "the recipient has it"`)
 			add("If the provider never accepted it:", `unknown not-sent KEY --why "the provider does not have it"`)
-			if !m.cancelled {
+			if !m.Facts.IsCancelled() {
 				add("If nobody can tell, replace it by a copy, at the risk of a duplicate:", `send-again KEY --note --why "the recipient does not have it"`)
 			}
-		case m.cancelled:
+		case m.Facts.IsCancelled():
 		case status == delivery.Dead:
-			add("Once the cause is fixed, send it:", `dlq replay --key KEY --why "the cause is fixed"`)
+			if !m.Facts.HasMalformedRecipient() {
+				add("Once the cause is fixed, send it:", `dlq replay --key KEY --why "the cause is fixed"`)
+			}
 			if contract.MailType(m.Type) != contract.Marketing {
 				add("If the address is wrong, send a copy to the right one:", `send-again KEY --to ADDRESS --why "the address was wrong"`)
 			}

@@ -8,9 +8,10 @@ import (
 
 	"mailproof/internal/plural"
 	"mailproof/system/contract"
+	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/sendagain"
-	"mailproof/system/outcome/resendhook"
+	"mailproof/system/mail"
 	"mailproof/system/sending/dlq"
 	"mailproof/system/sending/sms"
 )
@@ -27,32 +28,27 @@ const (
 // AskRecipient ends the answer about an UNKNOWN message.
 const AskRecipient = " Ask the recipient to look for it."
 
-// Facts are what is stored about a message. Their methods say in plain words what happened to it, for the support page
-// and the command trace, so that these agree. The texts hold nothing that others wrote: replies stand apart, for the
-// caller to redact or mask.
-type Facts struct {
-	Row                    delivery.Row
-	Attempts               []Attempt
-	Audit                  []dlq.Entry
-	Reports                []resendhook.Report
-	DeliveredAt            *time.Time
-	DeliveredDespiteBounce bool
-}
-
 // Answer says whether the recipient got a message.
 type Answer struct {
 	Tone, Short, Text string
 	Reply             string // of the server or the provider
+	Notes             []Note
 }
 
-// Answer says whether the recipient got the message.
+// Answer says whether the recipient got the message, and what has become of its booking or its request.
 func (m Facts) Answer() Answer {
+	a := m.ofStatus()
+	a.Notes = m.notes()
+	return a
+}
+
+func (m Facts) ofStatus() Answer {
 	r, reply := m.Row, m.LastError()
 	switch r.Status {
 	case delivery.Sent:
 		return m.sentAnswer()
 	case delivery.Dead:
-		a := Answer{Bad, "No", m.whyGivenUp() + " It waits for an operator.", reply}
+		a := Answer{Tone: Bad, Short: "No", Text: m.whyGivenUp() + " " + m.remedy(), Reply: reply}
 		if name := sms.CapOf(r); name != "" {
 			a.Text, a.Reply = "It was not sent, because of a limit on SMS: "+name+".", ""
 		}
@@ -61,7 +57,7 @@ func (m Facts) Answer() Answer {
 		}
 		return a
 	case delivery.Unknown:
-		a := Answer{Unsure, "Perhaps", "It was handed over, but no reply confirmed it." + AskRecipient, reply}
+		a := Answer{Tone: Unsure, Short: "Perhaps", Text: "It was handed over, but no reply confirmed it." + AskRecipient, Reply: reply}
 		if m.IsDiscarded() {
 			a.Text += " An operator discarded it, so it is not tried again."
 		} else if r.DiscardedAt != nil {
@@ -69,11 +65,11 @@ func (m Facts) Answer() Answer {
 		}
 		return a
 	case delivery.Expired:
-		return Answer{Bad, "No", "It expired before it could be sent.", reply}
+		return Answer{Tone: Bad, Short: "No", Text: "It expired before it could be sent.", Reply: reply}
 	case delivery.Cancelled:
-		return cancelledAnswer(r)
+		return m.cancelledAnswer()
 	}
-	return waitingAnswer(r, reply)
+	return m.waitingAnswer()
 }
 
 // reportAnswers are the provider's reports that decide the answer, the strongest first. The timeline shows all.
@@ -90,7 +86,7 @@ func (m Facts) sentAnswer() Answer {
 		for _, report := range m.Reports {
 			ofOtherCopy := m.DeliveredDespiteBounce && sendagain.IsBounce(report.Event)
 			if report.Event == a.event && !ofOtherCopy {
-				return Answer{a.tone, a.short, a.text, report.Reason}
+				return Answer{Tone: a.tone, Short: a.short, Text: a.text, Reply: report.Reason}
 			}
 		}
 	}
@@ -115,12 +111,16 @@ func (m Facts) sentAnswer() Answer {
 
 // cancelledAnswer does not say no for a tombstone that may stand in the place of a deleted row.
 // That of a request never does, because its key outlives the retention.
-func cancelledAnswer(r delivery.Row) Answer {
+func (m Facts) cancelledAnswer() Answer {
+	r := m.Row
 	const perhapsSent = " If it was first requested so long ago that its record is deleted, it may have been sent then."
 	isTombstone := r.EventID == nil && r.CampaignID == nil && !contract.IsRequestKey(r.DedupeKey)
+	mayBeRequest := func(e ParkedEvent) bool { return e.Hold == nil }
 	switch {
 	case isTombstone && r.LateRequest == delivery.StaleRequest:
 		return Answer{Tone: Neutral, Short: "Cancelled", Text: "It was cancelled, and an old request for it arrived afterwards." + perhapsSent}
+	case isTombstone && r.LateRequest != delivery.FreshRequest && slices.ContainsFunc(m.parked, mayBeRequest):
+		return Answer{Tone: Neutral, Short: "Cancelled", Text: "It was cancelled, and the event that asked for it may be among the parked ones." + perhapsSent}
 	case isTombstone && r.LateRequest != delivery.FreshRequest:
 		return Answer{Tone: Neutral, Short: "Cancelled", Text: "It was cancelled, and no request for it is on record." + perhapsSent}
 	}
@@ -137,8 +137,9 @@ func whyCancelled(r delivery.Row) string {
 	return "It was cancelled before it was sent."
 }
 
-func waitingAnswer(r delivery.Row, reply string) Answer {
-	a := Answer{Waiting, "Not yet", "It is in the queue.", reply}
+func (m Facts) waitingAnswer() Answer {
+	r := m.Row
+	a := Answer{Tone: Waiting, Short: "Not yet", Reply: m.LastError()}
 	switch {
 	case r.Status == delivery.Sending && r.LockedUntil != nil && r.LockedUntil.Before(time.Now()):
 		a.Tone, a.Short = Unsure, "Perhaps"
@@ -147,39 +148,59 @@ func waitingAnswer(r delivery.Row, reply string) Answer {
 		a.Text = "It is being sent now."
 	case r.Unresolved > 0:
 		a.Tone, a.Short = Unsure, "Perhaps"
-		a.Text = "An attempt got no reply, so it may have arrived. It will be tried again"
-		if r.NextAttemptAt != nil {
-			a.Text += " on " + Clock(*r.NextAttemptAt)
-		}
-		a.Text += "."
-	case r.AttemptLimit == 0 && r.UnrenderableSince != nil:
-		a.Text = "Its template is missing, or its data does not fit. Unless a process with other templates accepts it, it will fail for good."
-	case r.SendAfter != nil && r.SendAfter.After(time.Now()):
-		a.Text = "It is scheduled for " + Clock(*r.SendAfter) + "."
-	case isPostponed(r) && r.NextAttemptAt != nil:
-		a.Text = "It is postponed, and keeps its attempts. It is due again on " + Clock(*r.NextAttemptAt) + "."
-	case r.Status == delivery.Failed && r.NextAttemptAt != nil:
-		a.Text = "An attempt failed. The next one is due on " + Clock(*r.NextAttemptAt) + "."
+		a.Text = "An attempt got no reply, so it may have arrived. " + m.unlessHeld("It will be tried again."+m.due("That")+m.lanePause())
+	default:
+		a.Text = m.unlessHeld(m.whyWaiting())
 	}
 	return a
+}
+
+// unlessHeld replaces what would come next, if a cancellation holds the message.
+func (m Facts) unlessHeld(next string) string {
+	if len(m.Holds) > 0 {
+		return "It is on hold."
+	}
+	return next
+}
+
+func (m Facts) whyWaiting() string {
+	r := m.Row
+	switch {
+	case r.AttemptLimit == 0 && r.UnrenderableSince != nil:
+		return "Its template is missing, or its data does not fit. Unless a process with other templates accepts it, it will fail for good."
+	case r.SendAfter != nil && r.SendAfter.After(time.Now()):
+		return "It is scheduled for " + Clock(*r.SendAfter) + "."
+	case isPostponed(r):
+		return "It is postponed, and keeps its attempts." + m.due("It") + m.lanePause()
+	case r.Status == delivery.Failed:
+		return "An attempt failed." + m.due("The next one") + m.lanePause()
+	}
+	return "It is in the queue." + m.lanePause()
+}
+
+// due is a further sentence on the time of the next attempt, or "".
+func (m Facts) due(subject string) string {
+	switch at := m.Row.NextAttemptAt; {
+	case at == nil:
+		return ""
+	case at.Before(time.Now()):
+		return " " + subject + " has been due since " + Clock(*at) + "."
+	default:
+		return " " + subject + " is due on " + Clock(*at) + "."
+	}
+}
+
+// lanePause is a further sentence, or "".
+func (m Facts) lanePause() string {
+	if m.pause == "" {
+		return ""
+	}
+	return " Its lane is " + m.pause + "."
 }
 
 // isPostponed reports that a worker put the message back without an attempt. Only its last error records that.
 func isPostponed(r delivery.Row) bool {
 	return r.Status == delivery.Failed && r.LastError != nil && strings.HasPrefix(*r.LastError, "postponed: ")
-}
-
-// NoteHold corrects the answer about an unsettled message that a cancellation holds.
-func (a *Answer) NoteHold(r delivery.Row) {
-	const onHold = "It is on hold: its cancellation is in progress, or is parked and waits for an operator."
-	switch {
-	case r.Status == delivery.Sending:
-		a.Text += " " + onHold
-	case r.Unresolved > 0:
-		a.Text = "An attempt got no reply, so it may have arrived. " + onHold
-	default:
-		a.Text = onHold
-	}
 }
 
 // LastError is "" if there is none.
@@ -207,12 +228,40 @@ func Clock(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04:05 UTC
 func (m Facts) whyGivenUp() string {
 	n := len(m.Attempts)
 	switch {
+	case m.HasMalformedRecipient() && m.Row.Channel == contract.SMS:
+		return "Its phone number is malformed, so no provider was asked."
+	case m.HasMalformedRecipient():
+		return "Its address is malformed, so no server was asked."
+	case stageOf(m.LastError()) == mail.StageRender:
+		return "It could not be put together, so no server was asked."
 	case n == 0 || m.Attempts[n-1].Number != m.Row.Attempts:
 		return "It could not be delivered."
 	case m.Attempts[n-1].Outcome == rejected:
 		return "It was given up, because it was rejected for good."
 	}
 	return "It was given up, because it has used up its " + plural.Count(m.Row.Attempts, "attempt") + "."
+}
+
+// remedy is for a DEAD message.
+func (m Facts) remedy() string {
+	canBeCopied := !m.IsCancelled() && m.Row.Type != contract.Marketing
+	if m.HasMalformedRecipient() && canBeCopied {
+		return "A replay would fail again, but an operator can send a copy to the right recipient with the command “send-again --to”."
+	}
+	return "It waits for an operator."
+}
+
+// HasMalformedRecipient reports that the message has failed for its address or number, and would fail again.
+func (m Facts) HasMalformedRecipient() bool {
+	r := m.Row
+	if r.Recipient == "" || stageOf(m.LastError()) != mail.StageRender {
+		return false
+	}
+	_, err := mail.ParseAddress(address.Trim(r.Recipient))
+	if r.Channel == contract.SMS {
+		_, err = mail.ParseNumber(r.Recipient)
+	}
+	return err != nil
 }
 
 // copiesNote says whether the recipient may have a sent message twice. It is "" if there is no cause to ask.

@@ -13,6 +13,7 @@ import (
 	"mailproof/internal/plural"
 	"mailproof/system/delivery"
 	"mailproof/system/mail"
+	"mailproof/system/platform/logging"
 	"mailproof/system/sending/failover"
 )
 
@@ -47,8 +48,16 @@ var stagePrefix = regexp.MustCompile(`(^|: )(?:transient|permanent|ambiguous|sen
 // WithoutStage returns an error without its class and stage.
 func WithoutStage(text string) string { return stagePrefix.ReplaceAllString(text, "$1") }
 
-// AttemptsOf returns the attempts that are kept of a message, the oldest first.
-func AttemptsOf(ctx context.Context, db delivery.DB, id uuid.UUID) ([]Attempt, error) {
+// stageOf is "" if the error names none.
+func stageOf(text string) mail.Stage {
+	if found := stagePrefix.FindStringSubmatch(text); found != nil {
+		return mail.Stage(found[2])
+	}
+	return ""
+}
+
+// attemptsOf returns the attempts that are kept of a message, the oldest first.
+func attemptsOf(ctx context.Context, db delivery.DB, id uuid.UUID) ([]Attempt, error) {
 	rows, _ := db.Query(ctx, sqlAttempts, id) // CollectRows returns its error
 	all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Attempt])
 	if err != nil {
@@ -56,9 +65,8 @@ func AttemptsOf(ctx context.Context, db delivery.DB, id uuid.UUID) ([]Attempt, e
 	}
 	for i, a := range all {
 		all[i].Provider = failover.Label(a.Provider)
-		if found := stagePrefix.FindStringSubmatch(a.Reply); found != nil {
-			all[i].Stage = found[2]
-		}
+		all[i].Stage = string(stageOf(a.Reply))
+		all[i].Reply = logging.Mask(a.Reply)
 	}
 	return all, nil
 }

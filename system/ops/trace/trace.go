@@ -21,8 +21,6 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/delivery/copies"
-	"mailproof/system/delivery/holds"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/logging"
@@ -37,6 +35,8 @@ type Tracer struct {
 	Log reconciler.Log
 	// Monolith is set for the database of monolithd, whose orders reach their emails without events.
 	Monolith bool
+	// Pause returns why this process holds a lane back, or "". It is nil in a process that sends nothing.
+	Pause func(contract.MailType) string
 }
 
 // most limits the emails of one booking.
@@ -93,11 +93,11 @@ type Mail struct {
 	// FailedAttempts are the first and the latest attempts that did not succeed.
 	FailedAttempts []Attempt `json:"failed_attempts,omitempty"`
 
-	steps     []Step
+	Facts Facts `json:"-"`
+
 	tone      string
 	policy    delivery.Policy
 	discarded bool
-	cancelled bool // a cancellation was received
 }
 
 // ProviderLine is an entry of the provider's log about the key.
@@ -124,6 +124,9 @@ func (t Tracer) Of(ctx context.Context, asked string) (Report, error) {
 	}
 	if err == nil {
 		err = t.addRequests(ctx, q, &s)
+	}
+	if err == nil {
+		err = t.addParked(ctx, q, &s)
 	}
 	slices.SortStableFunc(s.Timeline, func(a, b Moment) int { return a.At.Compare(b.At) })
 	s.Advice = advise(s)
@@ -249,50 +252,31 @@ func (t Tracer) Mail(ctx context.Context, r delivery.Row) (Mail, error) {
 	if m.Events, err = t.Store.MailEventsOf(ctx, r); err != nil {
 		return m, err
 	}
-	if m.Audit, err = t.Audit.Of(ctx, r.ID); err != nil {
-		return m, err
-	}
-	if m.Reports, err = t.Reports.Of(ctx, r.ID); err != nil {
-		return m, err
-	}
-	delivered, err := copies.Of(ctx, t.Reports.DB, r.ID)
+	facts, err := t.Facts(ctx, r)
 	if err != nil {
 		return m, err
-	}
-	m.DeliveredAt = delivered.ReportedAt
-	m.DeliveredDespiteBounce = delivered.DespiteBounce
-	for i := range m.Reports {
-		m.Reports[i].Reason = logging.Mask(m.Reports[i].Reason)
 	}
 	m.Provider, m.ProviderNote = t.provider(ctx, r)
-	err = t.tell(ctx, r, &m)
-	return m, err
+	t.tell(facts, &m)
+	return m, nil
 }
 
-// tell adds the attempts, and the words that the support page has too.
-func (t Tracer) tell(ctx context.Context, r delivery.Row, m *Mail) (err error) {
-	m.FailedAttempts, err = AttemptsOf(ctx, t.Audit.DB, r.ID)
-	if err != nil {
-		return err
-	}
-	for i, a := range m.FailedAttempts {
-		m.FailedAttempts[i].Reply = logging.Mask(a.Reply)
-	}
-	facts := Facts{
-		Row: r, Attempts: m.FailedAttempts, Audit: m.Audit, Reports: m.Reports,
-		DeliveredAt: m.DeliveredAt, DeliveredDespiteBounce: m.DeliveredDespiteBounce,
-	}
+// tell adds the facts, and the words that the support page has too.
+func (t Tracer) tell(facts Facts, m *Mail) {
+	r := facts.Row
+	m.Facts = facts
+	m.Audit = facts.Audit
+	m.Reports = facts.Reports
+	m.FailedAttempts = facts.Attempts
+	m.DeliveredAt = facts.DeliveredAt
+	m.DeliveredDespiteBounce = facts.DeliveredDespiteBounce
 	answer := facts.Answer()
-	held, err := holds.OfRow(ctx, t.Audit.DB, r)
-	if err != nil {
-		return err
-	}
-	if len(held) > 0 && !r.Status.Settled() {
-		answer.NoteHold(r)
-	}
 	m.Answer = answer.Short + ". " + answer.Text
 	if answer.Tone == Bad && answer.Reply != "" {
 		m.Answer += " The reason: " + logging.Mask(WithoutStage(answer.Reply))
+	}
+	for _, note := range answer.Notes {
+		m.Answer = strings.TrimSuffix(m.Answer, ".") + ". " + note.String()
 	}
 	m.tone = answer.Tone
 	m.policy = t.Store.PolicyOf(r.Type)
@@ -300,10 +284,7 @@ func (t Tracer) tell(ctx context.Context, r delivery.Row, m *Mail) (err error) {
 	if stored := m.storedCopies(); stored > 1 && m.Copies != "" {
 		m.Copies = fmt.Sprintf("They have it more than once: the provider's log has %d copies, because it was sent again after an attempt without a reply.", stored)
 	}
-	m.steps = facts.Steps()
 	m.discarded = facts.IsDiscarded() || r.DiscardedAt != nil
-	m.cancelled, err = holds.Received(ctx, t.Audit.DB, r)
-	return err
 }
 
 // provider asks the provider's log. If the log does not answer, the report says so.
@@ -350,7 +331,7 @@ func timeline(s Report) []Moment {
 		} else {
 			add(&m.Created, m.DedupeKey, "row created")
 		}
-		for _, step := range m.steps {
+		for _, step := range m.Facts.Steps() {
 			if step.Reply != "" {
 				step.Text += " [" + logging.Mask(WithoutStage(step.Reply)) + "]"
 			}

@@ -94,7 +94,7 @@ func TestTimeline(t *testing.T) {
 	t.Parallel()
 	published := at(4)
 	m := sent(func(m *Mail) {
-		m.steps = []Step{{At: *at(1), Text: "began"}, {At: *at(2), Text: "accepted"}}
+		m.Facts.Row = delivery.Row{Status: delivery.Sent, Attempts: 1, FirstClaimedAt: at(1), SentAt: at(2)}
 		m.Alerts = []delivery.RaisedAlert{{Kind: "mail-unknown", Details: "no reply", CreatedAt: *at(1)}}
 		m.Events = []delivery.OutboxEvent{{EventID: "e", Type: "EmailSent", CreatedAt: *at(2), PublishedAt: published}}
 		m.Audit = []dlq.Entry{{Action: "replay", Actor: "anna", At: *at(3)}}
