@@ -31,7 +31,8 @@ type Link struct {
 func FindLinks(text string) (links []Link) {
 	text = text[:min(len(text), maxSearched)]
 	for _, at := range linkOrAddress.FindAllStringIndex(masks.Replace(text), -1) {
-		from, end := at[0], at[1]
+		from := at[0]
+		end := at[1]
 		if written := withoutPunctuation(text[:from], text[from:end]); strings.Contains(written, "/") {
 			links = append(links, Link{From: from, To: from + len(written), URL: strings.ReplaceAll(written, escapedAmpersand, "&"), end: end})
 		}

@@ -83,7 +83,8 @@ func matchedGroup(match []int) (from, to int) {
 
 // partsByID returns a function that finds the part which a cid: URL names. The exact spelling wins.
 func partsByID(all []Attachment) func(id string) *Attachment {
-	exact, loose := map[string]*Attachment{}, map[string]*Attachment{}
+	exact := map[string]*Attachment{}
+	loose := map[string]*Attachment{}
 	for i, a := range all {
 		exact[a.ID] = cmp.Or(exact[a.ID], &all[i])
 		for _, id := range looseSpellings(a.ID) {

@@ -42,10 +42,12 @@ func (t Tracer) Facts(ctx context.Context, r delivery.Row) (m Facts, err error) 
 	if t.Pause != nil {
 		m.pause = t.Pause(r.Type)
 	}
-	if m.Audit, err = t.Audit.Of(ctx, r.ID); err != nil {
+	m.Audit, err = t.Audit.Of(ctx, r.ID)
+	if err != nil {
 		return m, err
 	}
-	if m.Attempts, err = attemptsOf(ctx, t.Audit.DB, r.ID); err != nil {
+	m.Attempts, err = attemptsOf(ctx, t.Audit.DB, r.ID)
+	if err != nil {
 		return m, err
 	}
 	if err = t.addReports(ctx, &m); err != nil {
@@ -59,7 +61,8 @@ func (t Tracer) Facts(ctx context.Context, r delivery.Row) (m Facts, err error) 
 }
 
 func (t Tracer) addReports(ctx context.Context, m *Facts) (err error) {
-	if m.Reports, err = t.Reports.Of(ctx, m.Row.ID); err != nil {
+	m.Reports, err = t.Reports.Of(ctx, m.Row.ID)
+	if err != nil {
 		return err
 	}
 	for i, report := range m.Reports {
