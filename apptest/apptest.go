@@ -106,6 +106,8 @@ type tester struct {
 	// For the message about a run that shows nothing.
 	printed string   // by expect, the last time
 	said    []string // what was seen at the mail server, and what each process said last
+	// programs are those of the last run: see [programsOf].
+	programs map[string]application.Program
 	// unknownRoutes are the requests of the first run for which the fake of the APIs has no route.
 	unknownRoutes []string
 }
@@ -261,6 +263,7 @@ func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record
 	}
 	r = live.snapshot()
 	r.Unconnected, r.Seconds, t.said = max(0, system.FailedConnections()-unconnected), time.Since(began).Seconds(), system.Seen()
+	t.programs = programsOf(system, t.machine.Servers())
 	for _, p := range system.Processes() {
 		t.said = append(t.said, p.Said())
 	}

@@ -92,6 +92,7 @@ func (t *trial) site() *faults.Application {
 	}
 	a.OneOfSeveral = oneOfSeveral(t.tester.learned)
 	a.Senders = sendersOf(t.tester.learned)
+	a.Equal = t.tester.learned.Equal
 	t.lendOrders(a)
 	return a
 }

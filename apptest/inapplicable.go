@@ -13,16 +13,11 @@ import (
 func ruledOut(f Fault, file application.File, l Learned) string {
 	switch f.traits().Needs {
 	case faults.NeedsAPI:
-		var rows []row
-		for _, r := range l.Runs {
-			rows = append(rows, r.Rows...)
-		}
-		if len(rows) == 0 || slices.ContainsFunc(rows, row.HTTP) {
-			return ""
-		}
-		// These faults look only at the usual emails before they say why.
-		site := &faults.Application{Usual: rows}
-		return f.kind.Make(site, faults.Params{}).Unavailable.Error()
+		return unlessSent(f, l, row.HTTP)
+	case faults.NeedsSMTP:
+		return unlessSent(f, l, func(a row) bool { return !a.HTTP() })
+	case faults.NeedsBatch:
+		return unlessSent(f, l, func(a row) bool { return a.Batch })
 	case faults.NeedsSendingChild:
 		if allSenders(file, l, func(c facts.Connection, _ application.Program) bool { return c.Child == 0 }) {
 			return "no child process sends: each connection came from one of the processes itself"
@@ -33,6 +28,19 @@ func ruledOut(f Fault, file application.File, l Learned) string {
 		}
 	}
 	return ""
+}
+
+// unlessSent returns a fault's own reason if no attempt of the fault-free runs fits. Such a fault looks only at the usual
+// emails before it says why.
+func unlessSent(f Fault, l Learned, fits func(row) bool) string {
+	var rows []row
+	for _, r := range l.Runs {
+		rows = append(rows, r.Rows...)
+	}
+	if len(rows) == 0 || slices.ContainsFunc(rows, fits) {
+		return ""
+	}
+	return f.kind.Make(&faults.Application{Usual: rows}, faults.Params{}).Unavailable.Error()
 }
 
 // allSenders reports whether each connection of the fault-free runs came from a process that may be killed, and fits.

@@ -21,7 +21,8 @@ func TestFaultsThatTheFaultFreeRunsRuleOutGetNoRun(t *testing.T) {
 		want []string
 	}{
 		"only SMTP":               {[]Record{over("smtp"), over("smtp")}, []string{"error-after-storing", "batch-partly-failed"}},
-		"an API in one run":       {[]Record{over("smtp"), over("resend")}, nil},
+		"an API in one run":       {[]Record{over("smtp"), over("resend")}, []string{"batch-partly-failed"}},
+		"only batches":            {[]Record{{Rows: []row{{Transport: "postmark", Batch: true}}}}, []string{"deferred-address", "account-rejected", "refused-at-each-stage"}},
 		"a worker sends":          {[]Record{worker, worker}, []string{"killed-child"}},
 		"its child sends once":    {[]Record{worker, from(facts.Connection{Process: "worker", Child: 7})}, nil},
 		"the server sends":        {[]Record{web, web}, []string{"killed-child", "worker-lost", "overlap"}},

@@ -103,6 +103,9 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 	if err != nil {
 		return result, err
 	}
+	if s.quickTime != nil {
+		chosen, s.learned.Inapplicable = s.applicable(chosen, s.learned)
+	}
 	baseline := s.Baseline
 	if s.UpdateBaseline != nil { // so that the faults run
 		s.learned.Baseline = nil

@@ -44,6 +44,7 @@ func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, erro
 			s.OthersAlone = append(s.OthersAlone, runOtherAlone(ctx, c, m, s.Learned, n))
 		}
 	}
+	s.Equal = equalProcesses(s.programs, s.Learned)
 	s.Servers, s.Baseline, s.OnlyStep = m.Servers(), c.Baseline, c.Step
 	return s.Learned, record.Save(filepath.Join(c.Dir, record.LearnedFile), s.Learned)
 }
@@ -64,6 +65,8 @@ type study struct {
 	Learned
 	Config  Config
 	machine *application.Machine
+	// programs are those of the last run.
+	programs map[string]application.Program
 }
 
 func (s *study) study(ctx context.Context) error {
@@ -320,6 +323,7 @@ func (s *study) run(ctx context.Context, n int) (_ *facts.Record, err error) {
 	if err != nil {
 		return nil, err
 	}
+	s.programs = t.programs
 	said := strings.Join(t.said, "\n\n")
 	received := r.Recipients()
 	switch refused := refusedAddress(r); {

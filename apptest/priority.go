@@ -7,7 +7,7 @@ import (
 	"mailproof/apptest/faults"
 )
 
-// IsQuick reports whether each quick test has the fault.
+// IsQuick reports whether a quick test has the fault wherever it can happen.
 func IsQuick(fault string) bool { return faults.Of(fault).Quick }
 
 // byPriority puts faults into the order in which they run.

@@ -10,11 +10,29 @@ import (
 	"mailproof/apptest/record"
 )
 
-// WithQuickTime returns a Config whose test runs the faults for which [IsQuick] is true, and of the others those that
-// can be expected to end within limit of the test's start.
+// WithQuickTime returns a Config whose test chooses among the faults that can happen to the application. It runs those
+// for which [IsQuick] is true, and of the others those that can be expected to end within limit of the test's start.
 func WithQuickTime(c Config, limit time.Duration) Config {
 	c.quickTime = &limit
 	return c
+}
+
+// applicable returns the faults that can happen to the application as it was seen without a fault, and for each other one
+// the reason. If none can, it keeps all: a test without a fault must not pass.
+func (c Config) applicable(all []Fault, l Learned) (kept []Fault, whyNot map[string]string) {
+	whyNot = map[string]string{}
+	for _, f := range all {
+		required := f.Name == facts.LongOutage && c.File.Outage != 0 // its skip is the verdict
+		if why := c.unbreakable(f, l); why != "" && !required {
+			whyNot[f.Name] = why
+		} else {
+			kept = append(kept, f)
+		}
+	}
+	if len(kept) == 0 {
+		return all, nil
+	}
+	return kept, whyNot
 }
 
 // defaultExtra is for a fault without [faults.Kind.Extra].
@@ -119,7 +137,7 @@ func (s *schedule) lacksTime(f Fault, canCutOff bool) bool {
 
 // quickNote says what a quick test has had the time for.
 func (s *schedule) quickNote() string {
-	all := len(FaultsOf(s.File))
+	all := len(FaultsOf(s.File)) - len(s.learned.Inapplicable)
 	slow := s.records[faults.StepSlow].Breaks
 	shortened := slow != nil && slices.ContainsFunc(slow.Cases, func(c faults.Case) bool { return c.Untried == faults.NotInQuickTest })
 	if len(s.records) == all && shortened {

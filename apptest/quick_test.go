@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/faults"
+	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
 )
 
@@ -59,4 +60,34 @@ func TestAQuickTestAlwaysHoldsTheCommitOfAnOrder(t *testing.T) {
 	slow := Fault{Name: faults.StepSlow}
 	require.True(t, (&budget{}).allows(slow, 1, false))
 	require.False(t, (&budget{workload: true}).allows(slow, 1, false))
+}
+
+func TestAQuickTestChoosesByWhatWasSeen(t *testing.T) {
+	for name, c := range map[string]struct {
+		sent       row
+		has, lacks []string
+	}{
+		"SMTP":          {row{Transport: "smtp"}, []string{"deferred-address"}, []string{"batch-partly-failed", "error-after-storing"}},
+		"single emails": {row{Transport: "postmark"}, []string{"error-after-storing"}, []string{"batch-partly-failed", "partly-rejected", "deferred-address"}},
+		"batches":       {row{Transport: "postmark", Batch: true}, []string{"batch-partly-failed"}, []string{"partly-rejected", "step-fails"}},
+	} {
+		l := Learned{Runs: []Record{{Rows: []row{c.sent}}}}
+		kept, whyNot := Config{}.applicable(Faults(), l)
+		require.Subset(t, faultNames(kept), c.has, name)
+		for _, fault := range c.lacks {
+			require.NotContains(t, faultNames(kept), fault, name)
+			require.NotEmpty(t, whyNot[fault], name)
+		}
+		l.Inapplicable = whyNot
+		require.Contains(t, judge.Conclude(l, nil).Untested(), "the gap between an order and its email ("+noServices, name)
+		require.Regexp(t, c.lacks[0]+".*cannot be injected here", judge.Conclude(l, nil).Untested(), name)
+	}
+	require.True(t, (&budget{}).allows(Fault{Name: "batch-partly-failed"}, 1, false), "however little time is left")
+}
+
+func TestAQuickTestWithoutAnApplicableFaultKeepsThemAll(t *testing.T) {
+	chosen, err := choose([]string{"partly-rejected"})
+	require.NoError(t, err)
+	kept, _ := Config{}.applicable(chosen, Learned{})
+	require.Len(t, kept, 1, "or it would pass without a fault")
 }

@@ -20,6 +20,8 @@ type Application struct {
 	Expected int                `json:"expected"` // emails of a run without faults
 	Command  string             `json:"command"`
 	Faults   []ApplicationFault `json:"faults"`
+	// Inapplicable are the faults that a quick test has not chosen, because they cannot happen to the application.
+	Inapplicable []string `json:"inapplicable,omitempty"`
 	// NotTested completes "Not tested: …", such as "a kill of the sending process (web has kill: no)".
 	NotTested []string `json:"not_tested,omitempty"`
 	// Unfinished names the faults that have no result, because the test ended early or is still running.

@@ -300,7 +300,8 @@ func (a Application) Untested() string {
 // UntestedItems are the parts of [Application.Untested].
 func (a Application) UntestedItems() []string {
 	parts := slices.Clone(a.NotTested)
-	var skipped, inapplicable []string
+	inapplicable := slices.Clone(a.Inapplicable)
+	var skipped []string
 	for _, f := range a.Faults {
 		switch {
 		case f.Verdict != verify.SkippedRun || slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(p, f.Name) }):

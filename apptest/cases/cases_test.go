@@ -286,6 +286,11 @@ var cases = []testCase{
 	{file: "dialogue/gives-up", verdict: verify.Fail, says: "handed-over lists it, but", faults: []string{`rejected-after-dot: fail lost=\d`}},
 	{file: "dialogue/goodbye-fails", verdict: verify.Fail, says: "An error after the 250", faults: []string{"disconnected: fail avoidable=2"}},
 	{file: "dialogue/assumes-sent", verdict: verify.Fail, says: "the connection ended without a reply", faults: []string{"refused-at-each-stage: fail lost=1"}},
+	{file: "two-workers-hide-their-steps", verdict: verify.Fail, says: "is killed between UPDATE mails and UPDATE mails #2", faults: []string{
+		"killed-before-step: fail lost=1" + excused, "killed-after-step: fail lost=1" + excused,
+	}},
+	{file: "drain-outlives-its-lock", verdict: verify.Fail, says: "fits one email, but not their sum", faults: []string{`slow-backlog: fail avoidable=\d+`}},
+	{file: "drain-outlives-its-lock", fixed: true, verdict: verify.Pass, says: "with a backlog of", faults: []string{"slow-backlog: pass"}},
 	{file: "sendmail", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 	{file: "starttls-auth", verdict: verify.Pass, faults: []string{"reply-lost: pass unavoidable=1"}},
 }

@@ -47,6 +47,7 @@ var unsavedCases = []testCase{
 	{prefix: "live.", file: "keeps-position/serial", verdict: verify.Pass, faults: []string{"step-slow: pass"}},
 	{prefix: "live.", file: "keeps-position/gapless", verdict: verify.Pass, says: "its email did not come while", faults: []string{"step-slow: pass"}},
 	{prefix: "live.", file: "keeps-position/few-customers", verdict: verify.Pass, says: "overtakes it (the file sets orders: 4", faults: []string{"step-slow: pass"}},
+	{prefix: "live.", file: "two-workers-hide-their-steps/ids", verdict: verify.Fail, says: "include those of west", faults: []string{"killed-after-step: fail lost=1" + excused}},
 	{prefix: "live.", file: "woken-by-orders", verdict: verify.Fail, faults: []string{"killed-before-storing: fail lost=1", "refused: fail lost=1"}},
 	{prefix: "live.", file: "greeting-cached", verdict: verify.Fail, says: "Only customers 16, 18 could be compared", faults: []string{"no-fault: fail unexpected=1"}},
 	{prefix: "live.", file: "broken-connection-ignored", verdict: verify.Fail, says: "not-retried", faults: []string{"disconnected: fail lost=2"}},

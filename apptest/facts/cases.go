@@ -208,17 +208,17 @@ func (p Case) String() string {
 	s := p.steps[p.at]
 	switch {
 	case p.Kills():
-		return s.Process + " is killed " + p.momentOfKill()
+		return p.Taker() + " is killed " + p.momentOfKill()
 	case p.fault == faults.StepReplyLost:
-		return fmt.Sprintf("%s gets no reply to %s", s.Process, p.unanswered())
+		return fmt.Sprintf("%s gets no reply to %s", p.Taker(), p.unanswered())
 	case p.Refused():
-		return fmt.Sprintf("the broker refuses %s of %s", s.Name, s.Process)
+		return fmt.Sprintf("the broker refuses %s of %s", s.Name, p.Taker())
 	case p.Rejected:
-		return fmt.Sprintf("%s of %s fails, and the connection stays open", s.Name, s.Process)
+		return fmt.Sprintf("%s of %s fails, and the connection stays open", s.Name, p.Taker())
 	case p.fault == faults.StepFails:
-		return fmt.Sprintf("%s of %s fails", s.Name, s.Process)
+		return fmt.Sprintf("%s of %s fails", s.Name, p.Taker())
 	}
-	return fmt.Sprintf("%s of %s is slow", s.Name, s.Process)
+	return fmt.Sprintf("%s of %s is slow", s.Name, p.Taker())
 }
 
 // Past is [Case.String] in the past tense, and "" for a chain.
@@ -240,15 +240,15 @@ func (p Case) Past() string {
 	s := p.steps[p.at]
 	switch {
 	case p.Kills():
-		return s.Process + " was killed " + p.momentOfKill()
+		return p.Taker() + " was killed " + p.momentOfKill()
 	case p.fault == faults.StepReplyLost:
-		return fmt.Sprintf("%s got no reply to %s", s.Process, p.unanswered())
+		return fmt.Sprintf("%s got no reply to %s", p.Taker(), p.unanswered())
 	case p.Refused():
-		return fmt.Sprintf("the broker refused %s of %s", s.Name, s.Process)
+		return fmt.Sprintf("the broker refused %s of %s", s.Name, p.Taker())
 	case p.fault == faults.StepFails:
-		return fmt.Sprintf("%s of %s failed", s.Name, s.Process)
+		return fmt.Sprintf("%s of %s failed", s.Name, p.Taker())
 	}
-	return fmt.Sprintf("%s of %s was slow", s.Name, s.Process)
+	return fmt.Sprintf("%s of %s was slow", s.Name, p.Taker())
 }
 
 // unanswered names the requests whose replies were lost.
@@ -289,6 +289,9 @@ func (p Case) Process() string {
 	}
 	return p.steps[p.at].Process
 }
+
+// Taker is the process that took the broken step. [Case.Process] stands for all that are equal to it.
+func (p Case) Taker() string { return cmp.Or(p.By, p.Process()) }
 
 // CutShort reports whether the case may have kept its process from one of its steps.
 func (p Case) CutShort() bool {
@@ -346,6 +349,22 @@ func (r *Record) caseOfChain(recipient string) (Case, bool) {
 // Gap is a step that a fault has not met.
 type Gap struct{ Fault, Label, Why string }
 
+// StepsAfterSend returns the labels of the steps that a sender takes in a service after it has handed over an email.
+func (r *Record) StepsAfterSend(service string) (labels []string) {
+	if r.Breaks == nil {
+		return nil
+	}
+	var senders []string
+	for _, s := range r.Breaks.Steps {
+		if s.Service == faults.TheMailServer {
+			senders = append(senders, s.Process)
+		} else if s.Service == service && slices.Contains(senders, s.Process) {
+			labels = append(labels, s.Label())
+		}
+	}
+	return labels
+}
+
 // UncancelledSteps returns the steps at which nobody cancelled.
 func (r *Record) UncancelledSteps() (gaps []Gap) {
 	if r.Breaks == nil {
@@ -379,6 +398,9 @@ type StepRow struct {
 
 // SendsEmail reports whether the step is the hand-over to the mail server.
 func (s StepRow) SendsEmail() bool { return s.Service == faults.TheMailServer }
+
+// SlowBacklog is the fault in which each email is a little slow, and their sum is long.
+const SlowBacklog = faults.SlowBacklog
 
 // NoCustomerLeft is the reason of a gap that more orders would close.
 const NoCustomerLeft = faults.NoCustomerLeft

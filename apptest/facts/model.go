@@ -91,7 +91,7 @@ func AnyEmail(recipient string) Promise { return Promise{Recipient: recipient, k
 // ModelOf works with no, one or two runs.
 func ModelOf(l record.Learned) *Model {
 	m := &Model{
-		Settings: l.Settings, Baseline: l.Baseline, InRequest: l.Settings.Order, Turns: map[string][2]int64{},
+		Settings: l.Settings, Baseline: l.KnownFindings(), InRequest: l.Settings.Order, Turns: map[string][2]int64{},
 		Usual: map[string][]Promise{}, typical: 1,
 		IsStaff: map[string]bool{}, Cancelled: map[string]bool{}, owner: map[string]string{}, tomorrow: map[string]bool{},
 	}

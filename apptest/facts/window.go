@@ -62,7 +62,7 @@ func (r *Run) window(recipient string, from int64, own Case, processes []string)
 	w := Window{Recipient: recipient, From: from, Until: endless, Processes: processes}
 	met := own.From != 0
 	if met && own.AtStep() {
-		w.Processes = append(w.Processes, own.Process())
+		w.Processes = append(w.Processes, own.Taker())
 	}
 	later := Filter(r.injections(), func(at int64) bool { return at > max(from, own.From, own.To) })
 	namesCustomers := len(r.Orders) > 0 && r.Breaks != nil

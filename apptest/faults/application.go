@@ -30,6 +30,8 @@ type Application struct {
 	Staff []string
 	// Senders are the names of the processes that have connected to a mail server.
 	Senders []string
+	// Equal names the steps of processes that do the same work.
+	Equal Equal
 	// OneOfSeveral are recipients who share an email with others, each a different email.
 	OneOfSeveral []Recipient
 	// SameCustomers is true if the customers have the same addresses in each run.

@@ -57,6 +57,9 @@ func (b *backlog) conclude() {
 	for _, s := range b.calls {
 		tried := b.tried(s)
 		if !tried && s.nth < between {
+			if s.nth > 0 {
+				b.breaks.Dropped = append(b.breaks.Dropped, s.Label())
+			}
 			continue
 		}
 		b.breaks.Steps = append(b.breaks.Steps, s)
@@ -91,10 +94,11 @@ func (b *backlog) meet(ctx context.Context, s wire.Step, answered bool) wire.Act
 	if p == nil || !IsWorker(p.Program) {
 		return wire.Pass
 	}
-	c, due := b.begin(s, p.Name(), answered)
+	c, due := b.begin(s, b.Equal.nameOf(p), answered)
 	if !due {
 		return wire.Pass
 	}
+	c.By = p.Name()
 	action, err := wire.Cut, error(nil)
 	switch b.way {
 	case StepSlow:

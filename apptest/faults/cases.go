@@ -43,6 +43,8 @@ type Breaks struct {
 	Idle []Step `json:"idle,omitempty"`
 	// Unbroken are the labels of further writes between the orders, which no fault breaks.
 	Unbroken []string `json:"unbroken,omitempty"`
+	// Dropped are the labels of what only some orders have changed. That is no step, so no fault breaks it.
+	Dropped []string `json:"dropped,omitempty"`
 	// Cases are in the order in which they were tried.
 	Cases []Case `json:"cases,omitempty"`
 	// Unseen says why a proxy may have missed steps.
@@ -57,6 +59,8 @@ type Breaks struct {
 type Case struct {
 	// Label is that of the step, or the name of the service.
 	Label string `json:"label"`
+	// By is the process that took the step, which may be any of those that are [Equal]. Older records lack it.
+	By string `json:"by,omitempty"`
 	// OfService is true if a whole service was broken.
 	OfService bool `json:"of_service,omitempty"`
 	// Rejected is true for an error after which the connection stayed open.
@@ -119,7 +123,8 @@ type trap struct {
 	overtakerEnded int64
 
 	from, to  int64
-	pipelined bool // see [wire.Step.Pipelined]
+	by        *application.Process // that took the step; nil for the order's command
+	pipelined bool                 // see [wire.Step.Pipelined]
 	err       error
 }
 
@@ -144,6 +149,27 @@ func (t *trap) fits(s wire.Step, answered bool, words vocabulary) bool {
 	return t.call.writes == "" || !slices.ContainsFunc(strings.Split(t.call.writes, ", "), func(write string) bool { return !slices.Contains(s.Writes, write) })
 }
 
+// isNext tells the request of a step from a poll that looks the same: the step that it needs has been taken. Of equal
+// processes, only the one that took it has the order, and the others go on polling.
+func (t *trap) isNext(seen []sighting, p *application.Process) bool {
+	if t.needs == nil {
+		return true
+	}
+	taken := slices.DeleteFunc(slices.Clone(seen), func(s sighting) bool { return !t.needs.call.covers(s.call) })
+	if len(taken) <= t.needs.nth {
+		return false
+	}
+	return t.needs.Process != t.Process || slices.ContainsFunc(taken[t.needs.nth:], func(s sighting) bool { return s.by == p })
+}
+
+// taker is [Case.By] once the trap has sprung.
+func (t *trap) taker() string {
+	if t.by == nil {
+		return OrderCommand
+	}
+	return t.by.Name()
+}
+
 // spring breaks a step if it is the one that the trap waits for.
 func (w *stepWatch) spring(ctx context.Context, s wire.Step, answered bool) wire.Action {
 	var t *trap
@@ -155,17 +181,19 @@ func (w *stepWatch) spring(ctx context.Context, s wire.Step, answered bool) wire
 	w.holding.Add(1)
 	defer w.holding.Add(-1)
 	p, due := w.owner(s.Conn), false
-	if nameOf(p) != t.Process || t.mails > 0 && w.got(customer) < t.mails {
+	tooEarly := t.mails > 0 && w.got(customer) < t.mails
+	if w.Equal.nameOf(p) != t.Process || tooEarly {
 		return wire.Pass
 	}
 	w.locked(func() {
-		due = w.trap == t && !t.taken && times(w.seen, t.call) >= t.nth && (t.needs == nil || answered || times(w.seen, t.needs.call) > t.needs.nth)
+		due = w.trap == t && !t.taken && times(w.seen, t.call) >= t.nth && (answered || t.isNext(w.seen, p))
 		t.taken = t.taken || due
 	})
 	if !due {
 		return wire.Pass
 	}
 	t.from = evidence.Now()
+	t.by = p
 	t.pipelined = s.Pipelined
 	defer func() { t.to = evidence.Now(); close(t.sprung) }()
 	switch {
@@ -363,7 +391,9 @@ func (a *Application) breakable(s Step, way string) bool {
 	return s.Service != TheMailServer && (!s.Takes || comesAfter(way)) && (!s.NoReply || way != StepReplyLost) && a.chosenStep(s)
 }
 
-func (a *Application) chosen(label string) bool { return a.OnlyStep == "" || a.OnlyStep == label }
+func (a *Application) chosen(label string) bool {
+	return a.OnlyStep == "" || a.Equal.Label(a.OnlyStep) == label
+}
 
 func (a *Application) chosenStep(s Step) bool {
 	return a.chosen(s.Label()) || s.Former != "" && a.chosen(Step{Process: s.Process, Name: s.Former}.Label())
@@ -390,9 +420,12 @@ const NoCustomerLeft = "no customer was left; raise orders"
 func (w *stepWatch) try(ctx context.Context, t *trap) (c Case, stuck bool, err error) {
 	c = Case{Label: t.Label(), Rejected: t.rejects}
 	email, again := w.NextCustomer(), time.Duration(0)
-	if at := slices.IndexFunc(w.Processes(), func(p *application.Process) bool { return p.Name() == t.Process }); at >= 0 {
-		p := w.Processes()[at]
-		if again = p.Again; t.kills() && !p.Program.Kill {
+	for _, p := range w.Processes() {
+		if w.Equal.nameOf(p) != t.Process {
+			continue
+		}
+		again = max(again, p.Again)
+		if t.kills() && !p.Program.Kill {
 			c.Untried = t.Process + " has kill: no"
 			return c, false, nil
 		}
@@ -425,6 +458,7 @@ func (w *stepWatch) try(ctx context.Context, t *trap) (c Case, stuck bool, err e
 		second, missed = w.overtake(ctx, t, order, time.Since(began))
 	}
 	<-t.sprung
+	c.By = t.taker()
 	c.Pipeline = t.pipelined
 	if errors.Is(t.err, os.ErrProcessDone) {
 		t.err = nil // it has ended by itself at that moment
@@ -504,6 +538,7 @@ func (w *stepWatch) tryIdle(ctx context.Context, t *trap, email string, again ti
 		return c, false, ctx.Err()
 	}
 	<-t.sprung
+	c.By = t.taker()
 	c.Pipeline = t.pipelined
 	c.From, c.To = t.from, t.to
 	if errors.Is(t.err, os.ErrProcessDone) {
@@ -589,7 +624,7 @@ func (w *stepWatch) noteWork(s wire.Step) {
 		}
 	})
 	if usual {
-		process := nameOf(w.owner(s.Conn))
+		process := w.Equal.nameOf(w.owner(s.Conn))
 		w.locked(func() { w.worked[process] = evidence.Now() })
 	}
 }

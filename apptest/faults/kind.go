@@ -45,7 +45,7 @@ type Kind struct {
 
 	// Priority orders the runs. The lowest comes first: the fault that finds most for its time.
 	Priority int
-	// Quick is true if each quick test has it.
+	// Quick is true if each quick test has it, unless it cannot happen to the application.
 	Quick bool
 	// Extra is what it adds to a run that loses no email, rounded from saved records; 0 for a few seconds.
 	Extra time.Duration
@@ -100,6 +100,8 @@ type Precondition int
 
 const (
 	NeedsAPI          Precondition = iota + 1 // it sends over HTTP
+	NeedsSMTP                                 // it sends over SMTP
+	NeedsBatch                                // it sends batches whose reply has a result for each email
 	NeedsSendingChild                         // a child of one of its processes sends
 	NeedsSecondSender                         // a process that sends may run twice
 	NeedsSharedEmail                          // an email has several recipients

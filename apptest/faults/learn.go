@@ -126,12 +126,47 @@ func (p probed) idleWrites(words vocabulary, polls map[call]bool, steps, stateme
 			idle = append(idle, step)
 		}
 	}
+	number(idle, countTitles(slices.Concat(steps, statements)))
+	return idle, slices.Compact(slices.Sorted(slices.Values(unbroken)))
+}
+
+// dropped returns the labels of the changes that some order had, and that are no step. What also happens between the
+// orders is left to [probed.idleWrites].
+func (p probed) dropped(words vocabulary, steps []Step) (labels []string) {
+	p = p.mapped(func(s *sighting) bool {
+		s.target = words.pattern(s.target)
+		return s.shape == "" && !s.empty && s.service != TheMailServer
+	})
+	idle := slices.Concat(p.idle...)
+	for _, seen := range p.busy {
+		unseen := slices.Clone(steps)
+		var further []Step
+		for _, s := range seen {
+			at := slices.IndexFunc(unseen, func(step Step) bool { return step.call == s.call })
+			if at < 0 {
+				at = slices.IndexFunc(unseen, func(step Step) bool { return step.call.covers(s.call) })
+			}
+			if at >= 0 {
+				unseen = slices.Delete(unseen, at, at+1)
+			} else if times(idle, s.call) == 0 {
+				further = append(further, Step{Process: s.process, Name: s.title()})
+			}
+		}
+		number(further, countTitles(steps))
+		for _, s := range further {
+			labels = append(labels, s.Label())
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(labels)))
+}
+
+// countTitles counts steps by their labels, without the numbers that tell equal ones apart.
+func countTitles(steps []Step) map[string]int {
 	labels := map[string]int{}
-	for _, s := range slices.Concat(steps, statements) {
+	for _, s := range steps {
 		labels[Step{Process: s.Process, Name: s.call.title()}.Label()]++
 	}
-	number(idle, labels)
-	return idle, slices.Compact(slices.Sorted(slices.Values(unbroken)))
+	return labels
 }
 
 // typicalOrder returns the index of the order that gives all steps and statements their positions. It has the most of

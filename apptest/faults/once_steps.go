@@ -85,7 +85,7 @@ func (a *chaining) hook(answered bool) func(context.Context, wire.Step) wire.Act
 	}
 }
 
-// label is the same for all copies of a process.
+// label is the same for all copies of a process, and for those that are equal.
 func (a *chaining) label(p *application.Process, s wire.Step) string {
 	all := a.Processes()
 	if i := slices.IndexFunc(all, func(first *application.Process) bool {
@@ -93,7 +93,7 @@ func (a *chaining) label(p *application.Process, s wire.Step) string {
 	}); i >= 0 {
 		p = all[i]
 	}
-	return Step{Process: nameOf(p), Name: s.Name}.Label()
+	return Step{Process: a.Equal.nameOf(p), Name: s.Name}.Label()
 }
 
 // may reports whether the fault can meet a step of this process. p is nil for a command.
@@ -116,7 +116,7 @@ func (s *strike) due(label string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.waiting != s, s.open.Err() != nil, s.Target != "" && s.Target != label:
+	case s.waiting != s, s.open.Err() != nil, s.Target != "" && s.Equal.Label(s.Target) != label:
 		return false
 	case len(s.passed) < s.Skip:
 		s.passed = append(s.passed, label)

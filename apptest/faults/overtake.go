@@ -128,7 +128,7 @@ func (w *stepWatch) noteReader(_ context.Context, s wire.Step) wire.Action {
 	if len(s.ReadsBeyond) == 0 {
 		return wire.Pass
 	}
-	seen := reader{process: nameOf(w.owner(s.Conn)), shape: s.Shape, sql: s.SQL, tables: s.ReadsBeyond, last: evidence.Now()}
+	seen := reader{process: w.Equal.nameOf(w.owner(s.Conn)), shape: s.Shape, sql: s.SQL, tables: s.ReadsBeyond, last: evidence.Now()}
 	w.locked(func() {
 		at := slices.IndexFunc(w.readers, func(r reader) bool { return r.process == seen.process && r.shape == seen.shape })
 		if at >= 0 {

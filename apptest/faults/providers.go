@@ -162,13 +162,16 @@ func errorAfterStoring(a *Application, p Params) Outage {
 	return arm(a, p, after(0, script.On(resendapi.StageStored, script.Reply).Code(500).Times(1)), nil)
 }
 
-// batchPartlyFailed fails one email in the middle of a run. Only the reply shows whether it was part of a batch.
+// batchPartlyFailed fails the middle one of the emails that are usually in a batch. Only the reply shows whether it is
+// in this run too.
 func batchPartlyFailed(a *Application, p Params) Outage {
 	const noBatch = Inapplicable("the application sends no batch that has a result for each email")
-	if !slices.ContainsFunc(a.Usual, failsByEntry) && (a.Usual[0].Transport != "resend" || a.singly()) {
+	batched := *a
+	batched.Usual = slices.DeleteFunc(slices.Clone(a.Usual), func(row ledger.Attempt) bool { return !row.Batch })
+	if len(batched.Usual) == 0 {
 		return Outage{Unavailable: noBatch}
 	}
-	return arm(a, p, a.inTheMiddle(script.On(resendapi.StageEntry, script.Reply).Code(500)), func(ctx context.Context, r *armed) (Witness, error) {
+	return arm(a, p, batched.inTheMiddle(script.On(resendapi.StageEntry, script.Reply).Code(500)), func(ctx context.Context, r *armed) (Witness, error) {
 		var failed ledger.Attempt
 		err := r.until(ctx, r.Wait, func() bool {
 			for _, row := range r.Resend.Ledger() {

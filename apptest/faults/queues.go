@@ -13,7 +13,7 @@ func (w *stepWatch) notePublisher(s wire.Step) {
 	if !slices.Contains([]string{"RabbitMQ publish", "RabbitMQ commit", "Kafka Produce"}, s.Name) || s.NoReply && !anyCustomer.Match(s.Data) {
 		return
 	}
-	publisher := call{process: nameOf(w.owner(s.Conn)), service: string(s.Protocol)}
+	publisher := call{process: w.Equal.nameOf(w.owner(s.Conn)), service: string(s.Protocol)}
 	w.locked(func() {
 		if !slices.Contains(w.publishers, publisher) {
 			w.publishers = append(w.publishers, publisher)

@@ -19,7 +19,9 @@ func (w *stepWatch) statement(_ context.Context, s wire.Step) wire.Action {
 	if foreign || !learning && (t == nil || t.call.shape != s.Shape) {
 		return wire.Pass
 	}
-	c.process, c.target = nameOf(w.owner(s.Conn)), words.pattern(s.Target)
+	p := w.owner(s.Conn)
+	c.process = w.Equal.nameOf(p)
+	c.target = words.pattern(s.Target)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if learning && len(w.statements) < mostKept {
@@ -32,6 +34,7 @@ func (w *stepWatch) statement(_ context.Context, s wire.Step) wire.Action {
 		return wire.Pass
 	}
 	t.taken, t.from, t.to = true, evidence.Now(), evidence.Now()
+	t.by = p
 	close(t.sprung)
 	return wire.Reject
 }

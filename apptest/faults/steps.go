@@ -14,13 +14,14 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/wire"
+	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
 )
 
 // Step is something that a process does for each order, and that changes a service or hands over an email.
 type Step struct {
-	Process string `json:"process"` // or [OrderCommand]
+	Process string `json:"process"` // or [OrderCommand]; it stands for all that are [Equal]
 	Service string `json:"service"` // or [TheMailServer]
 	// Name is unique within the process: "COMMIT orders", "UPDATE jobs #2", "Redis LPUSH celery (send)".
 	Name string `json:"name"`
@@ -107,6 +108,7 @@ type sighting struct {
 	step wire.Step
 	at   int64
 	own  bool // it carries the address of the customer whose turn it is
+	by   *application.Process
 }
 
 // stepWatch sees the steps of one customer at a time.
@@ -186,13 +188,6 @@ func (w *stepWatch) owner(c wire.Conn) (p *application.Process) {
 	return p
 }
 
-func nameOf(p *application.Process) string {
-	if p == nil {
-		return OrderCommand
-	}
-	return p.Name()
-}
-
 var anyCustomer = regexp.MustCompile(`customer\d+@`)
 
 // whose says whether a step carries the address of the customer whose turn it is, or only those of others.
@@ -223,14 +218,16 @@ func (w *stepWatch) after(ctx context.Context, s wire.Step) wire.Action {
 		defer w.holding.Add(-1)
 	}
 	p := w.owner(s.Conn)
-	c.process, c.writes, c.empty = nameOf(p), strings.Join(s.Writes, ", "), nothing
+	c.process = w.Equal.nameOf(p)
+	c.writes = strings.Join(s.Writes, ", ")
+	c.empty = nothing
 	action := w.spring(ctx, s, true)
 	// A request that has waited for work happens when it gets some.
 	at := evidence.Now() - int64(time.Since(map[bool]time.Time{false: s.Asked, true: s.Answered}[s.Takes]))
 	s.Data = nil
 	w.locked(func() {
 		if c.target = w.words.pattern(targetOf(s)); len(w.seen) < mostKept {
-			w.seen = append(w.seen, sighting{c, s, at, own})
+			w.seen = append(w.seen, sighting{call: c, step: s, at: at, own: own, by: p})
 		}
 	})
 	return action
@@ -283,6 +280,7 @@ func (w *stepWatch) learn(ctx context.Context) error {
 		w.words = p.vocabulary()
 		w.breaks.Steps, w.breaks.Statements = p.learned(w.words, w.polls)
 		w.breaks.Idle, w.breaks.Unbroken = p.idleWrites(w.words, w.polls, w.breaks.Steps, w.breaks.Statements)
+		w.breaks.Dropped = p.dropped(w.words, w.breaks.Steps)
 	})
 	return ctx.Err()
 }
@@ -299,8 +297,8 @@ func (w *stepWatch) probe(ctx context.Context, email string) ([]sighting, error)
 	release := func() {
 		if h, ok := w.heldBut(released); ok {
 			p, _ := w.Owner(h.Peer)
-			name := map[bool]string{false: "final dot", true: "POST /emails"}[w.HTTP]
-			mails = append(mails, sighting{call: call{process: nameOf(p), service: TheMailServer, name: name}, at: evidence.Now(), own: true})
+			handover := call{process: w.Equal.nameOf(p), service: TheMailServer, name: w.handoverName(h)}
+			mails = append(mails, sighting{call: handover, at: evidence.Now(), own: true})
 			w.server().Release(h.ID)
 		}
 	}
@@ -314,6 +312,19 @@ func (w *stepWatch) probe(ctx context.Context, email string) ([]sighting, error)
 	w.remove()
 	release()
 	return append(w.turn("", nil), mails...), nil
+}
+
+// handoverName names the step with which a held session hands over its email.
+func (a *Application) handoverName(h script.Hold) string {
+	if !a.HTTP {
+		return "final dot"
+	}
+	for _, row := range a.Resend.Ledger() {
+		if row.ID == h.Attempt {
+			return row.Route
+		}
+	}
+	return "API request"
 }
 
 // calls counts the different ones of this turn.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/application"
 	"mailproof/apptest/wire"
 )
 
@@ -124,4 +125,41 @@ func TestAWriteBetweenTheOrdersIsBrokenOrListed(t *testing.T) {
 	require.Equal(t, []string{"UPDATE outbox"}, namesOf(steps))
 	require.Equal(t, []string{"INSERT lock", "DELETE lock"}, namesOf(idle))
 	require.Equal(t, []string{"cron: DELETE sessions", "cron: Redis PUBLISH"}, unbroken)
+}
+
+func TestWhatOnlySomeOrdersChangeIsListed(t *testing.T) {
+	t.Parallel()
+	write := func(process, name string) sighting { return sighting{call: call{process: process, name: name}} }
+	insert, update, beat := write("web", "INSERT orders"), write("worker", "UPDATE mails"), write("worker", "SET heartbeat")
+	poll := sighting{call: call{process: "worker", name: "EVAL", empty: true}}
+	p := probed{
+		busy: [][]sighting{{insert, update, update, poll}, {insert, update, write("other", "DELETE jobs")}, {insert, beat, update}},
+		idle: [][]sighting{{beat}, nil, nil},
+	}
+	steps, _ := p.learned(p.vocabulary(), nil)
+	require.Equal(t, []string{"INSERT orders", "UPDATE mails"}, namesOf(steps))
+	require.Equal(t, []string{"other: DELETE jobs", "worker: UPDATE mails #2"}, p.dropped(p.vocabulary(), steps))
+}
+
+func TestAStepIsChosenUnderAnyOfTheEqualProcesses(t *testing.T) {
+	t.Parallel()
+	step := Step{Process: "worker-1", Name: "LPUSH jobs", Former: "LPUSH"}
+	for label, chosen := range map[string]bool{"worker-1: LPUSH jobs": true, "worker-2: LPUSH jobs": true, "worker-2: LPUSH": true, "web: LPUSH jobs": false} {
+		require.Equal(t, chosen, (&Application{OnlyStep: label, Equal: Equal{"worker-2": "worker-1"}}).chosenStep(step), label)
+	}
+}
+
+func TestThePollOfAnEqualProcessIsNotTheNextStep(t *testing.T) {
+	t.Parallel()
+	busy, idle := new(application.Process), new(application.Process)
+	claim := Step{Process: "worker", call: call{process: "worker", name: "UPDATE mails"}}
+	set := &trap{target: target{Step: claim}, needs: &claim}
+	require.False(t, set.isNext(nil, busy))
+	seen := []sighting{{call: claim.call, by: busy}}
+	require.True(t, set.isNext(seen, busy))
+	require.False(t, set.isNext(seen, idle))
+
+	insert := Step{Process: "web", call: call{process: "web", name: "INSERT mails"}}
+	set.needs = &insert
+	require.True(t, set.isNext([]sighting{{call: insert.call, by: new(application.Process)}}, idle), "any of them may take the order")
 }

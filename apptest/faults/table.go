@@ -19,6 +19,7 @@ import (
 // added to them, because no other has an outage of the mail server, and so was one fault each for cancel and
 // idempotent. stopped was added too, and comes early, because deployments are the most frequent fault in production.
 // step-slow is quick at the order's COMMIT only, where no other fault lets one order overtake another.
+// batch-partly-failed is to an API's batch what partly-rejected is to SMTP, and costs nothing where no batch was seen.
 // This command derives the priorities again, and measures the quick faults on the other half:
 //
 //	go test ./apptest -run TestLongNightlyQuickFaults -v
@@ -48,7 +49,7 @@ var table = []Kind{
 		Name: "batch-partly-failed", Text: "the provider's API responds to a batch with 200, and in it one email has failed temporarily",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Advice: Advice{keepAndRetry, NoteEach}, Make: onEachChannel(batchPartlyFailed),
 		Trigger:  "After a batch partly failed",
-		Priority: 440, Family: FamilyMailServer, Needs: NeedsAPI,
+		Priority: 25, Family: FamilyMailServer, Needs: NeedsBatch, Quick: true,
 	},
 	{
 		Name: "rejected-once", Text: "the mail server rejects first attempts with 451, as greylisting does (APIs: 503)",
@@ -83,19 +84,19 @@ var table = []Kind{
 		Name: "deferred-address", Text: "the mail server rejects one address with 450 until the other emails have arrived (only SMTP)",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Advice: Advice{retryLater, NoteEach}, Make: overSMTP(deferredAddress),
 		Trigger:  "While an address was deferred",
-		Priority: 270, Family: FamilyMailServer, Slowness: 25,
+		Priority: 270, Family: FamilyMailServer, Needs: NeedsSMTP, Slowness: 25,
 	},
 	{
 		Name: AccountRejected, Text: fmt.Sprintf("the mail server rejects the account for %s at the login (535), and for as long at MAIL (550 5.4.5) (only SMTP)", accountRejectedFor),
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Advice: Advice{keepAndRetry, NoteEach}, Make: overSMTP(accountRejected),
 		Trigger:  "After the account was rejected for some seconds",
-		Priority: 280, Family: FamilyMailServer,
+		Priority: 280, Family: FamilyMailServer, Needs: NeedsSMTP,
 	},
 	{
 		Name: "refused-at-each-stage", Text: "the mail server fails once at the greeting (421), at STARTTLS and the login (454), at DATA (451), and after the final dot, where it hangs up without storing the email (only SMTP)",
 		Harm: ev.Breaking(ev.Rejects, ev.MailServer), Advice: Advice{keepAndRetry, NoteEach}, Make: overSMTP(refusedAtEachStage),
 		Trigger:  "After refusals at each stage of the dialogue",
-		Priority: 290, Family: FamilyMailServer,
+		Priority: 290, Family: FamilyMailServer, Needs: NeedsSMTP,
 	},
 	{
 		Name: "rate-limited", Text: fmt.Sprintf("after at most half of the emails, the mail server is at its rate limit for %s: 450 (APIs: their throttle)", limitedFor),
@@ -124,6 +125,12 @@ var table = []Kind{
 		Once:     answered("the mail server stores the email, and replies late", refusedFor, script.On(smtp.StageStored, script.Delay), script.On(resendapi.StageStored, script.Delay)),
 		Trigger:  "After a slow reply",
 		Priority: 430, Family: FamilyMailServer, Extra: 20 * time.Second, Slowness: 30,
+	},
+	{
+		Name: SlowBacklog, Text: fmt.Sprintf("the mail server takes %s for each reply while a backlog is sent; a worker runs in two copies", backlogReply),
+		Harm: ev.Breaking(ev.Slow, ev.MailServer), Advice: Advice{keepAndRetry, claimFirst}, Copies: 2, Make: onEachChannel(slowBacklog),
+		Trigger:  "With a backlog and slow replies",
+		Priority: 440, Family: FamilyMailServer, Extra: 80 * time.Second, Slowness: 185, Backlog: true,
 	},
 	{
 		Name: "reply-held", Text: fmt.Sprintf("the mail server stores one email, and replies when its sender gives up, or after %.0fs; later emails must arrive", maxHeldReply.Seconds()),

@@ -148,8 +148,14 @@ func draw(seed uint64) shop {
 	return s
 }
 
-// admits is false for a fault that needs a service which the shop lacks.
-func (s shop) admits(fault string) bool { return s.queue == "redis" || !facts.Watched(fault) }
+// admits is false for a fault that needs a service which the shop lacks, and for one under which the shop is not correct:
+// a large batch of slow emails outlasts the shortest lease.
+func (s shop) admits(fault string) bool {
+	if fault == facts.SlowBacklog {
+		return s.batch <= 10 || s.lease > time.Minute
+	}
+	return s.queue == "redis" || !facts.Watched(fault)
+}
 
 // drawTimeouts has numbers of its own, so that it changes nothing else of a seed's shop. Some timeouts end within the
 // long faults, and some outlast them. In a correct shop, that of the mail client is above a slow reply, and well

@@ -32,6 +32,9 @@ const (
 		"Give each email a job of its own, or commit a note for each as soon as it is accepted, and skip it in the retry."
 	ownWrite = "The step is repeated, finds its own first write, and takes it for another worker's, so the email is skipped. " +
 		"Store an id of the attempt with the write, and go on if the row or key has that id."
+	limitOfBatch = "A time limit fits one email, but not their sum: a lock, the lease of a batch, a job's timeout, or a consumer's poll interval (Kafka: max.poll.interval.ms). " +
+		"Renew it before each email and stop if it is lost, or take fewer emails at a time."
+	failedBeforeNote = "A step between the send and its record fails, such as filing a copy, and the whole job is repeated. Note the email as sent before any other step."
 	failedAfterReply = "An error after the 250, as at QUIT or RSET, is taken for a failed send. Note the email as sent at the 250, and ignore later errors of the connection."
 	keyOfCustomer    = "A key that removes duplicates is built from the customer or the text. Build it from the order's id and the kind of email: " +
 		`in unique constraints, "already sent" flags, job ids, and the provider's Idempotency-Key.`

@@ -98,7 +98,7 @@ func lostAt(r *facts.Run, f finding) (at int64, when string) {
 func describeConduct(r *facts.Run, f finding, w facts.Window) []string {
 	processes := r.SendingProcesses()
 	if p, ok := r.StopCase(); ok && f.id == sendingStops && p.Process() != facts.OrderCommand {
-		processes = union(processes, p.Process())
+		processes = union(processes, p.Taker())
 	}
 	at, when := lostAt(r, f)
 	conduct := r.ConductAfter(at, r.Closed, processes)

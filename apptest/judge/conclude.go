@@ -45,7 +45,12 @@ func Conclude(l Learned, records []Record) reports.Application {
 		result.NotTested = append(result.NotTested, "whether an email depends on who else has ordered ("+cmp.Or(l.Alone.Skipped, "a single order got no email")+")")
 	}
 	result.NotTested = union(result.NotTested, uncomparedKinds(m, l))
+	result.Inapplicable = slices.Sorted(maps.Keys(l.Inapplicable))
+	for _, fault := range facts.Filter(result.Inapplicable, facts.Watched) {
+		result.NotTested = union(result.NotTested, untestedGap(l.Inapplicable[fault]))
+	}
 	addCrashTable(&result, records)
+	result.Notes = append(result.Notes, equalNotes(l, result.Steps)...)
 	result.NotTested = slices.Concat(result.NotTested, all.unshownRecovery(), all.unshownRetries(), notOpened(m))
 	result.Summary = all.summary(result)
 	if note := clockNote(l); note != "" && slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.LongerCommand != "" }) {

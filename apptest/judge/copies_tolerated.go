@@ -20,6 +20,9 @@ type toleratedCopy struct {
 const (
 	usuallyLease = "Usually a lease or a visibility timeout has ended while its holder was still sending."
 	usuallyJob   = "Usually the job was handed out again because the record of the send was lost."
+	// From outside, nothing tells which step or service records the send.
+	mayBeRecord = "mailproof cannot see whether that has affected the record of the send. " +
+		"If not, the duplicate is avoidable: note the email as sent before any other step, and let no later error repeat it."
 )
 
 // minLease tells a job that was taken over from two jobs that ran side by side.
@@ -28,7 +31,7 @@ const minLease = time.Second
 // toleratedNotes say what was seen of such duplicates, in one note for those with the same usual causes.
 func (j *judgement) toleratedNotes() (notes []string) {
 	all := j.toleratedCopies()
-	for _, usual := range []string{usuallyLease, usuallyJob} {
+	for _, usual := range []string{usuallyLease, usuallyJob, mayBeRecord} {
 		group := facts.Filter(all, func(c toleratedCopy) bool { return c.usual == usual })
 		if len(group) == 0 {
 			continue
@@ -50,14 +53,15 @@ func (j *judgement) toleratedCopies() (all []toleratedCopy) {
 			first := copies[i-1]
 			second := copies[i]
 			if j.Unavoidable(first, second) && !j.QueuedTwice(copies[:i], second) && !j.ReplyOrSenderLost(first, second) {
-				all = append(all, describeTolerated(j.Run, first, second))
+				all = append(all, j.describeTolerated(first, second))
 			}
 		}
 	}
 	return all
 }
 
-func describeTolerated(r *facts.Run, first, second facts.Attempt) toleratedCopy {
+func (j *judgement) describeTolerated(first, second facts.Attempt) toleratedCopy {
+	r := j.Run
 	gap := facts.Since(second.From, first.From)
 	unanswered := first.To == 0 || second.From < first.To
 	broken, metCase := caseOfCopy(r, second)
@@ -69,13 +73,25 @@ func describeTolerated(r *facts.Run, first, second facts.Attempt) toleratedCopy 
 		}
 		return toleratedCopy{seen, usuallyLease}
 	case metCase:
-		return toleratedCopy{"after " + cmp.Or(broken.Past(), "the faults of the schedule"), usuallyJob}
+		return toleratedCopy{"after " + cmp.Or(broken.Past(), "the faults of the schedule") + j.stepsAfterSend(broken), mayBeRecord}
 	case r.Happened(first.From, second.From, facts.Paused):
 		return toleratedCopy{fmt.Sprintf("after %s, while a process was paused", About(gap)), usuallyLease}
 	case r.Happened(first.From, second.From, facts.Killed):
 		return toleratedCopy{"after another process than the sender was killed", usuallyJob}
 	}
 	return toleratedCopy{fmt.Sprintf("%s after the beginning of an attempt that the mail server accepted", About(gap)), usuallyJob}
+}
+
+// stepsAfterSend names what a sender does in a broken service after its email, "" if no run of the test has learned that.
+func (j *judgement) stepsAfterSend(broken facts.Case) string {
+	var steps []string
+	for _, other := range j.beside {
+		steps = union(steps, other.StepsAfterSend(broken.Label)...)
+	}
+	if len(steps) == 0 {
+		return ""
+	}
+	return " (its steps after a send: " + Some(steps) + ")"
 }
 
 // caseOfCopy returns the broken step or service that the order of a duplicate had met, or else the last one before it.

@@ -11,6 +11,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/record"
 )
 
 func TestAToleratedDuplicateGetsANoteUnlessItsReplyOrItsSenderWasLost(t *testing.T) {
@@ -77,4 +78,25 @@ func TestAnOrderThatSendsAndIsKilledIsADeadSender(t *testing.T) {
 		}
 		require.Equal(t, noted, strings.Contains(strings.Join(notes, "\n"), "tolerated duplicate"), name)
 	}
+}
+
+func TestTheNoteOfADuplicateNamesTheStepsAfterTheSendAndClaimsNoLostRecord(t *testing.T) {
+	l, restarted := tell(1, Settings{}, withWorker("smtp", func(s *story) {
+		s.by("worker", "smtp", 4)
+		s.by("worker", "smtp", 3)
+		s.Fault = faults.ServiceRestarted
+		s.Breaks = &record.Breaks{Cases: []faults.Case{{Label: application.Redis, OfService: true, Sends: true, From: s.pass(1), To: s.pass(1)}}}
+		s.by("worker", "smtp", 3)
+	}))
+	learned := l.Runs[0]
+	learned.Fault = faults.StepFails
+	learned.Breaks = &record.Breaks{Steps: []faults.Step{
+		{Process: "worker", Service: application.Redis, Name: "Redis LPOP jobs"},
+		{Process: "worker", Service: faults.TheMailServer, Name: "final dot"},
+		{Process: "worker", Service: application.Redis, Name: "Redis HSET copies"},
+		{Process: "worker", Service: application.Postgres, Name: "UPDATE mails"},
+	}}
+	notes := strings.Join(Conclude(l, []Record{restarted, learned}).Faults[0].Notes, "\n")
+	require.Contains(t, notes, "after redis was restarted (its steps after a send: worker: Redis HSET copies). mailproof cannot see whether")
+	require.NotContains(t, notes, "was lost")
 }

@@ -3,6 +3,7 @@ package judge
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -78,19 +79,20 @@ func harmed(c reports.ApplicationCase) bool {
 
 // addCrashTable puts together the cases of all runs, and says what they have not tested.
 func addCrashTable(result *reports.Application, records []Record) {
-	var services, untested, unbroken []string
+	var services, untested, unbroken, dropped []string
 	records = withContinued(records)
 	for _, r := range records {
 		if facts.Watched(r.Fault) && r.Inapplicable && r.Breaks == nil {
-			untested = append(untested, "the gap between an order and its email ("+r.Skipped+")")
+			untested = append(untested, untestedGap(r.Skipped))
 		}
 		if r.Breaks == nil {
 			continue
 		}
 		if len(r.Orders) == 0 && r.Skipped == "" && r.Schedule == nil {
-			untested = append(untested, "the gap between an order and its email ("+NoOrder+")")
+			untested = append(untested, untestedGap(NoOrder))
 		}
 		unbroken = union(unbroken, r.Breaks.Unbroken...)
+		dropped = union(dropped, r.Breaks.Dropped...)
 		for _, why := range r.Breaks.Unseen {
 			untested = append(untested, "steps that the proxy could not read ("+why+")")
 		}
@@ -115,6 +117,12 @@ func addCrashTable(result *reports.Application, records []Record) {
 		untested = append(untested, "writes to a database (none was seen; SQLite has no connection)")
 	}
 	result.NotTested = union(result.NotTested, append(untested, addStepRows(result, records)...)...)
+	dropped = slices.DeleteFunc(dropped, func(label string) bool { // a row has gaps of its own
+		return slices.Contains(unbroken, label) || slices.ContainsFunc(result.Steps, func(row reports.ApplicationCrashRow) bool { return row.Label() == label })
+	})
+	if len(dropped) > 0 {
+		result.NotTested = append(result.NotTested, "steps that only some orders take ("+Some(dropped)+")")
+	}
 	for _, name := range services {
 		row := reports.ApplicationCrashRow{Name: name}
 		for _, fault := range serviceColumns(records) {
@@ -122,6 +130,19 @@ func addCrashTable(result *reports.Application, records []Record) {
 		}
 		result.Services = append(result.Services, row)
 	}
+}
+
+func untestedGap(why string) string { return "the gap between an order and its email (" + why + ")" }
+
+// equalNotes say which processes share the rows of another.
+func equalNotes(l Learned, rows []reports.ApplicationCrashRow) (notes []string) {
+	for _, row := range rows {
+		others := facts.Filter(slices.Sorted(maps.Keys(l.Equal)), func(name string) bool { return l.Equal[name] == row.Process })
+		if len(others) > 0 {
+			notes = union(notes, fmt.Sprintf("The steps of %s include those of %s, because they do the same work.", row.Process, Some(others)))
+		}
+	}
+	return notes
 }
 
 // serviceColumns has the long faults only if one of them has run.

@@ -175,7 +175,7 @@ func byChance(k record.Known) bool {
 
 // goneNotes name the entries that no longer occur.
 func (t test) goneNotes() (notes []string) {
-	for _, k := range t.Baseline {
+	for _, k := range t.KnownFindings() {
 		name := either(k.Place != "", k.ID+" in "+k.Place, k.ID)
 		then := either(byChance(k), "It depends on chance: remove it yourself once it is fixed.", "--update-baseline removes it.")
 		if t.gone(k) {
@@ -188,7 +188,7 @@ func (t test) goneNotes() (notes []string) {
 // Baseline returns the entries that accept the findings of a test, the most harmful first. Of l.Baseline it
 // keeps the reasons, and what the test has not tried. It takes nothing from an invalid run.
 func Baseline(l Learned, records []Record) []record.Known {
-	old := l.Baseline
+	old := l.KnownFindings()
 	all := slices.Clone(old)
 	l.Baseline = nil
 	t := judgeAll(facts.ModelOf(l), l, records)

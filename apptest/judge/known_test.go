@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
 	"mailproof/harness/verify"
@@ -185,4 +187,21 @@ func TestAReleasedBaselineAcceptsStepsUnderTheirNewNames(t *testing.T) {
 	}
 	require.Equal(t, verify.Pass, Conclude(l, s.Records).Verdict)
 	require.Contains(t, Baseline(l, s.Records)[0].Steps[0], "renamed")
+}
+
+func TestAnEntryMatchesUnderAnyOfTheEqualProcesses(t *testing.T) {
+	s := fixture.ReadCase(t, savedRecords+"dual-write.json.gz")
+	l := s.Learned
+	current := Baseline(l, s.Records)
+	current[0].Reason = "an outbox is planned"
+	l.Baseline = slices.Clone(current)
+	l.Baseline[0].Place = "web-2"
+	require.Equal(t, verify.Fail, Conclude(l, s.Records).Verdict)
+
+	l.Equal = faults.Equal{"web-2": "web"}
+	result := Conclude(l, s.Records)
+	require.Equal(t, verify.Pass, result.Verdict)
+	require.NotContains(t, fmt.Sprint(result.Notes), "no longer occurs")
+	require.Contains(t, fmt.Sprint(result.Notes), "The steps of web include those of web-2")
+	require.Equal(t, current, Baseline(l, s.Records))
 }

@@ -88,7 +88,7 @@ func triggerOf(r *facts.Run, found []finding) string {
 		return "When one customer ordered alone"
 	case r.FaultFree():
 		return "Without any fault"
-	case r.Copies > 1 && found[0].id == twoSenders:
+	case r.Copies > 1 && found[0].id == twoSenders && r.Fault != facts.SlowBacklog:
 		return facts.Traits("overlap").Trigger
 	case r.Skipped != "", r.Witness == "", precedeFault(r, found):
 		return "Before any fault took effect"

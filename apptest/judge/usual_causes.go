@@ -13,6 +13,9 @@ func (j *judgement) usualCauses(f finding) (causes []string) {
 	if f.class == avoidable && f.id == repeated && j.BrokeAfterReply(storedOf(f.attempts)[0]) {
 		causes = append(causes, failedAfterReply)
 	}
+	if j.followsSlowBacklog(f) {
+		causes = append(causes, limitOfBatch)
+	}
 	if j.followsOtherFailures(f) {
 		causes = append(causes, sharedFailure)
 	}
@@ -21,6 +24,9 @@ func (j *judgement) usualCauses(f finding) (causes []string) {
 	}
 	for _, text := range f.shown().usual {
 		causes = union(causes, forFile(j.Settings, text))
+	}
+	if f.id == repeatedInOutage {
+		causes = append(causes, failedBeforeNote)
 	}
 	if !j.mayBePaged(f) {
 		return causes
@@ -32,6 +38,12 @@ func (j *judgement) usualCauses(f finding) (causes []string) {
 		return slices.Insert(causes, 0, pagedByOffset)
 	}
 	return append(causes, pagedByOffset)
+}
+
+// followsSlowBacklog reports whether an email came again, or is missing for no proved cause, when replies were slow.
+func (j *judgement) followsSlowBacklog(f finding) bool {
+	unprovedLoss := f.class == absent && len(f.shown().usual) > 0
+	return j.Fault == facts.SlowBacklog && (f.class == avoidable || unprovedLoss)
 }
 
 // followsOtherFailures reports whether most duplicates of a finding's kind came after another email had failed. Among

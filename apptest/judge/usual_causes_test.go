@@ -132,3 +132,21 @@ func TestOnlyALostReplyOfAStepHasItsOwnWriteAsACause(t *testing.T) {
 		require.Equal(t, fault == faults.StepReplyLost, slices.Contains(f.Causes[0].UsualCauses, ownWrite), fault)
 	}
 }
+
+func TestALimitForOneEmailIsTheFirstCauseBehindASlowBacklog(t *testing.T) {
+	for name, plot := range map[string]func(*story){
+		"another worker takes the batch": func(s *story) { s.by("worker-2", "smtp", 3); s.by("worker", "smtp", 4) },
+		"the consumer gets it again":     func(s *story) { s.by("worker", "smtp", 4); s.by("worker", "smtp", 3) },
+		"the job is given up":            func(*story) {},
+	} {
+		for _, fault := range []string{faults.SlowBacklog, "overlap"} {
+			f := Judge(tell(1, Settings{}, withWorker("smtp", func(s *story) {
+				s.Fault = fault
+				s.by("worker", "smtp", 3).Fault = "stored:delay"
+				plot(s)
+			})))
+			require.Len(t, f.Causes, 1, name)
+			require.Equal(t, fault == faults.SlowBacklog, f.Causes[0].UsualCauses[0] == limitOfBatch, name)
+		}
+	}
+}

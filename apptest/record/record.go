@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -73,9 +74,23 @@ type Learned struct {
 	Notes []string `json:"notes,omitempty"`
 	// Servers are the databases and queues among the services of a compose file.
 	Servers []string `json:"servers,omitempty"`
+	// Equal has the processes whose steps are named after another one. Older records lack it.
+	Equal faults.Equal `json:"equal,omitempty"`
+	// Inapplicable says for each fault that a quick test has not chosen why it cannot happen to the application.
+	Inapplicable map[string]string `json:"inapplicable,omitempty"`
 	// Baseline is the one with which the test was judged. OnlyStep is the value of --step.
 	Baseline []Known `json:"baseline,omitempty"`
 	OnlyStep string  `json:"only_step,omitempty"`
+}
+
+// KnownFindings is the baseline with the places that this test gives its findings: an entry may name any of several
+// equal processes.
+func (l Learned) KnownFindings() []Known {
+	all := slices.Clone(l.Baseline)
+	for i, k := range all {
+		all[i].Place = l.Equal.Name(k.Place)
+	}
+	return all
 }
 
 // Known is an entry of a baseline: a finding that is accepted under some faults.

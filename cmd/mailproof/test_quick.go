@@ -20,7 +20,7 @@ func (f testFlags) timed() bool { return f.quick && !f.update }
 // completeQuick names the faults that a quick test has left out. Its command gets the others, because
 // which ones fit differs from test to test.
 func (f testFlags) completeQuick(result reports.Application, c apptest.Config, binary string) reports.Application {
-	all := faultNames(apptest.FaultsOf(c.File))
+	all := slices.DeleteFunc(faultNames(apptest.FaultsOf(c.File)), func(name string) bool { return slices.Contains(result.Inapplicable, name) })
 	var ran, left []string
 	for _, name := range all {
 		hasResult := slices.ContainsFunc(result.Faults, func(fault reports.ApplicationFault) bool { return fault.Name == name })

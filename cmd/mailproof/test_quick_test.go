@@ -48,6 +48,10 @@ func TestAQuickTestNamesWhatItLeftOutAndRepeatsWhatItRan(t *testing.T) {
 		whole.Faults = append(whole.Faults, reports.ApplicationFault{Name: name})
 	}
 	require.Equal(t, "mailproof test x.yaml --seed 0", testFlags{quick: true, network: "none"}.complete(whole, c, "mailproof", "x.yaml").Command)
+
+	whole.Inapplicable = []string{whole.Faults[0].Name}
+	whole.Faults = whole.Faults[1:]
+	require.NotContains(t, testFlags{quick: true}.complete(whole, c, "mailproof", "x.yaml").Untested(), "(--quick)", "it did not lack the time")
 }
 
 func TestAQuickTestKeepsToTheFaultsOfAPartialBaseline(t *testing.T) {
