@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -137,7 +138,7 @@ func (e *Evidence) failureCause(m *Mail, c claim) string {
 	if a := e.rejectedSender(c); a != nil {
 		return fmt.Sprintf("attempt %d was %s before it named its email", a.ID, replyOf(a))
 	}
-	if why := e.postponed(m, c); why != "" {
+	if why := cmp.Or(e.postponed(m, c), recallCause(e, c)); why != "" {
 		return why
 	}
 	for _, name := range e.owners(c) {
@@ -215,14 +216,7 @@ func (e *Evidence) connectionRefused(c claim) *evidence.Fault {
 
 // costNothing reports a claim that led to no attempt, and whose attempt the row does not
 // count.
-func (e *Evidence) costNothing(c claim) bool {
-	if len(c.attempts) > 0 || c.settled == nil {
-		return false
-	}
-	before, ok1 := number(c.New, e.Columns.Mails.Attempts)
-	after, ok2 := number(c.settled.New, e.Columns.Mails.Attempts)
-	return ok1 && ok2 && after < before
-}
+func (e *Evidence) costNothing(c claim) bool { return len(c.attempts) == 0 && isUncounted(e, c) }
 
 // slowAttempt is how long an attempt takes before a sender may postpone other emails to its
 // domain.

@@ -102,6 +102,7 @@ func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 		if drain > 0 {
 			e.markForcedStops(drain)
 		}
+		dropAbandonedEnvelopes(e)
 	}
 	return e
 }

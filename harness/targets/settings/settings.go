@@ -115,7 +115,8 @@ const (
 	marketingWorkers = 32
 )
 
-// MaxHeld returns [evidence.Final.MaxHeld] for processes with this environment: each lane's maximum plus SLOW_SENDS.
+// MaxHeld returns [evidence.Final.MaxHeld] for processes with this environment: each lane's maximum, the emails that it
+// may claim ahead, and SLOW_SENDS.
 func MaxHeld(env map[string]string, monolith bool) map[string]int {
 	number := func(name string) int {
 		n, _ := strconv.Atoi(cmp.Or(env[name], variables()[name].Default)) // with any other value, the service does not start
@@ -128,7 +129,7 @@ func MaxHeld(env map[string]string, monolith bool) map[string]int {
 		return cmp.Or(number(maxSize), maxGrownLane)
 	}
 	if monolith {
-		return map[string]int{"ticket": growing("MONOLITHD_WORKERS", "MONOLITHD_MAX_WORKERS") + number("MONOLITHD_SLOW_SENDS")}
+		return map[string]int{"ticket": 2*growing("MONOLITHD_WORKERS", "MONOLITHD_MAX_WORKERS") + number("MONOLITHD_SLOW_SENDS")}
 	}
 	consumers := number("NOTIFYD_MARKETING_CONSUMERS")
 	lanes := map[string]int{
@@ -139,8 +140,12 @@ func MaxHeld(env map[string]string, monolith bool) map[string]int {
 		"urgent-sms":    number("NOTIFYD_URGENT_CONSUMERS"),
 		"marketing":     cmp.Or(consumers*number("NOTIFYD_MARKETING_PARALLEL"), max(consumers, marketingWorkers)),
 	}
-	for lane := range lanes {
-		lanes[lane] += number("NOTIFYD_SLOW_SENDS")
+	for lane, size := range lanes {
+		ahead := size
+		if lane == "marketing" && env["NOTIFYD_MARKETING_RATE"] != "0" {
+			ahead = size / 4
+		}
+		lanes[lane] += ahead + number("NOTIFYD_SLOW_SENDS")
 	}
 	return lanes
 }

@@ -25,9 +25,10 @@ func TestChangedListsWhatDiffersAndNoSecret(t *testing.T) {
 
 func TestMaxHeldFollowsTheSettings(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, map[string]int{"ticket": 160, "urgent": 160, "transactional": 36, "sms": 36, "urgent-sms": 36, "marketing": 64}, MaxHeld(nil, false))
+	require.Equal(t, map[string]int{"ticket": 288, "urgent": 288, "transactional": 40, "sms": 40, "urgent-sms": 40, "marketing": 72}, MaxHeld(nil, false))
+	require.Equal(t, 96, MaxHeld(map[string]string{"NOTIFYD_MARKETING_RATE": "0"}, false)["marketing"])
 	fixed := MaxHeld(map[string]string{"NOTIFYD_TICKET_CONSUMERS": "8", "NOTIFYD_MARKETING_CONSUMERS": "128", "NOTIFYD_SLOW_SENDS": "4"}, false)
-	require.Equal(t, 12, fixed["ticket"])
-	require.Equal(t, 132, fixed["marketing"])
-	require.Equal(t, map[string]int{"ticket": 52}, MaxHeld(map[string]string{"MONOLITHD_MAX_WORKERS": "20"}, true))
+	require.Equal(t, 20, fixed["ticket"])
+	require.Equal(t, 164, fixed["marketing"])
+	require.Equal(t, map[string]int{"ticket": 72}, MaxHeld(map[string]string{"MONOLITHD_MAX_WORKERS": "20"}, true))
 }
