@@ -91,3 +91,17 @@ func (c *conn) Write(p []byte) (int, error) {
 	c.unsent = err != nil
 	return min(n, len(p)), err
 }
+
+// finalDot is what go-smtp writes to end an email whose last line has no end yet.
+const finalDot = "\r\n.\r\n"
+
+// writeDot sends the final dot ahead of go-smtp, in one write with the bytes around it. It fails only if the dot has
+// not left this process.
+func (c *conn) writeDot(before, after []byte) error {
+	n, err := c.Write(slices.Concat(before, []byte(finalDot), after))
+	if c.unsent = n < len(before)+len(finalDot); c.unsent {
+		return err
+	}
+	c.early = []byte(finalDot)
+	return nil
+}

@@ -22,6 +22,9 @@ const (
 
 // keep puts a session into its slot for the next email, unless it is broken.
 func (s *SMTPSender) keep(place *slot, c *session) {
+	if place.pipeline.park(place, c) {
+		return
+	}
 	if c.broken {
 		c.closeHard()
 		return

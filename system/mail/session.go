@@ -31,6 +31,8 @@ type session struct {
 	client *smtp.Client
 	expiry *time.Timer // ends the session when it was idle for too long
 
+	pipeline *pipeline // of its slot
+
 	reset  bool // the last email was rejected: RSET comes before the next
 	broken bool // the connection is gone, or its state is not known
 	dead   bool // it broke before DATA was accepted, and not by a timeout
@@ -180,12 +182,16 @@ func (l *loginClient) Next([]byte) ([]byte, error) {
 // send is one mail transaction. Before the dot is written, the server cannot have
 // accepted the email.
 func (c *session) send(ctx, toDot context.Context, m Message, beforeCommit func() error) (string, error) {
-	data, err := c.upToDot(toDot, m, beforeCommit)
+	before, withDot := dotStuff(m.Bytes), []byte(nil)
+	if c.pipelines() && len(before) <= smallBody {
+		before, withDot = nil, before
+	}
+	data, err := c.upToDot(toDot, m, before, beforeCommit)
 	if err != nil {
 		return "", err
 	}
 	defer c.endWith(ctx)()
-	id, err := c.dot(ctx, m, data)
+	id, err := c.dot(ctx, m, withDot, data)
 	if err == nil {
 		c.refusingSince = time.Time{}
 	}
@@ -198,14 +204,14 @@ func (c *session) endWith(ctx context.Context) (release func()) {
 	return func() { c.broken = !stop() || c.broken }
 }
 
-func (c *session) upToDot(ctx context.Context, m Message, beforeCommit func() error) (*smtp.DataCommand, error) {
+func (c *session) upToDot(ctx context.Context, m Message, body []byte, beforeCommit func() error) (*smtp.DataCommand, error) {
 	release := c.endWith(ctx)
 	data, err := c.begin(ctx, m)
 	if err != nil {
 		release()
 		return nil, err
 	}
-	err = c.body(ctx, m.Bytes, beforeCommit)
+	err = c.body(ctx, body, beforeCommit)
 	release()
 	if err == nil && c.broken {
 		err = fmt.Errorf("send ended: %w", ctx.Err())
@@ -238,8 +244,8 @@ func (c *session) begin(ctx context.Context, m Message) (data *smtp.DataCommand,
 	if ok, _ := c.client.Extension("SMTPUTF8"); utf8 && !ok {
 		return nil, &PermanentError{Failure{Stage: StageMail, Err: fmt.Errorf("%w: it needs SMTPUTF8, which the server does not offer", ErrAddress)}}
 	}
-	if ok, _ := c.client.Extension("PIPELINING"); ok && c.cfg.Pipelining && c.accepted {
-		c.conn.ahead = []byte("RCPT TO:<" + m.To + ">\r\nDATA\r\n")
+	if hasBegun := len(c.conn.early) > 0; c.pipelines() && c.accepted && !hasBegun {
+		c.conn.ahead = []byte(recipientAndData(m.To))
 	}
 	c.accepted = false
 	stage := StageMail
@@ -284,12 +290,13 @@ func (c *session) skipReplies(rejected Stage, m Message) bool {
 	return refused(err)
 }
 
-// body writes the email up to the end of its last line, then asks whether it may
-// still be sent. It does not write through go-smtp, which would keep up to 4 KB
-// and send them together with the dot.
-func (c *session) body(ctx context.Context, mail []byte, beforeCommit func() error) error {
-	if _, err := c.conn.Write(dotStuff(mail)); err != nil {
-		return failure(ctx, StageBody, err).Err
+// body writes what does not leave together with the dot, then asks whether the email may still be sent. It does not write
+// through go-smtp, which would keep up to 4 KB back.
+func (c *session) body(ctx context.Context, stuffed []byte, beforeCommit func() error) error {
+	if stuffed != nil {
+		if _, err := c.conn.Write(stuffed); err != nil {
+			return failure(ctx, StageBody, err).Err
+		}
 	}
 	if beforeCommit != nil {
 		if err := beforeCommit(); err != nil {
@@ -314,10 +321,17 @@ func dotStuff(mail []byte) []byte {
 
 // dot completes the email. From here on only a whole reply says what became of it
 // (RFC 5321 4.2.5, RFC 1047).
-func (c *session) dot(ctx context.Context, m Message, data *smtp.DataCommand) (string, error) {
+func (c *session) dot(ctx context.Context, m Message, rest []byte, data *smtp.DataCommand) (string, error) {
 	// go-smtp limits the wait for the reply, and not the write before it.
 	_ = c.sock.SetDeadline(time.Now().Add(c.cfg.DotTimeout))
-	reply, err := data.CloseWithResponse()
+	var reply *smtp.DataResponse
+	var err error
+	if c.pipelines() {
+		err = c.writeEnd(rest)
+	}
+	if err == nil {
+		reply, err = data.CloseWithResponse()
+	}
 	if c.accepted = err == nil; c.accepted {
 		return providerID(reply.StatusText), nil
 	}

@@ -45,7 +45,7 @@ type SMTPConfig struct {
 	OAuth OAuthConfig
 
 	// Pipelining sends MAIL, RCPT and DATA together (RFC 2920), if the server offers that and has
-	// accepted the last email of the connection.
+	// accepted the last email of the connection. It also lets a [Pipeliner] send them with the dot before.
 	Pipelining bool
 
 	// ProbeRecipient is the recipient of [SMTPSender.Probe]. Empty means the sender's own address.
@@ -147,6 +147,8 @@ type slot struct {
 	name  string
 	idle  atomic.Pointer[session] // nil if there is none
 	ended func()                  // see [SMTPSender.Connect]; may be nil
+
+	pipeline pipeline
 }
 
 var _ EmailSender = (*SMTPSender)(nil)
@@ -283,7 +285,7 @@ func (s *SMTPSender) dial(ctx context.Context, place *slot, token string) (*sess
 	if err != nil {
 		return nil, refusal(Failure{Stage: StageConnect, Err: err})
 	}
-	c := &session{cfg: &s.cfg, name: place.name, token: token, sock: sock, ended: place.ended}
+	c := &session{cfg: &s.cfg, name: place.name, token: token, sock: sock, pipeline: &place.pipeline, ended: place.ended}
 	if err := c.greet(ctx); err != nil {
 		return nil, err
 	}
