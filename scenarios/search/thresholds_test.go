@@ -53,6 +53,7 @@ var thresholds = map[string][]threshold{
 		{constants: "oneDomainFailsAfter maxRemembered=scheduler.remembered-recipients", decides: "the failures of one domain are weighed", fault: faults.DomainSilent},
 		{constants: "latencySamples slowFactor", decides: "a domain is slower than the others", fault: runner.FaultDomain},
 		{constants: "minServerTime minServerShare growEvery maxGrowth", decides: "a lane grows at a slow server", fault: "reply-late"},
+		{constants: "quickWithin", decides: "a saturated lane claims nothing ahead at a slow server", fault: "reply-late"},
 		{constants: "backlogAfter backlogGrowth backlogSize", decides: "a lane grows under a backlog of tickets", fault: "mail-server-down"},
 		{constants: "trialLasts firstIgnore maxIgnore peerRedialsWithin peerDialVouchesFor", decides: "a process stops closing connections for another", uncrossed: needsFailedTrial},
 		{constants: "probeKeptFor", decides: "a withdrawn lane gives its probe back", uncrossed: "it needs a sender that is rejected only at RCPT"},

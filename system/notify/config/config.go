@@ -76,7 +76,7 @@ type Config struct {
 	TicketPrefetch     int `env:"TICKET_PREFETCH" envDefault:"10" doc:"deliveries ahead per ticket consumer"`
 	MarketingConsumers int `env:"MARKETING_CONSUMERS" envDefault:"2" zero:"allowed" doc:"consumers of the marketing queue; 0 switches the lane off in this process"`
 	MarketingPrefetch  int `env:"MARKETING_PREFETCH" envDefault:"50" doc:"messages for single emails ahead per marketing consumer; in addition, a process holds three chunks of up to 250 emails"`
-	// Consumers × MarketingParallel is the number of SMTP connections, and of unknown outcomes after a crash.
+	// Consumers × MarketingParallel is the number of SMTP connections, which bounds the unknown outcomes of a crash.
 	MarketingParallel int             `env:"MARKETING_PARALLEL" envDefault:"0" doc:"marketing emails sent in parallel by each consumer, each over an SMTP connection of its own; 0 means so many that the lane has 32; at most the prefetch"`
 	MarketingRate     float64         `env:"MARKETING_RATE" envDefault:"500" zero:"allowed" doc:"marketing emails per second from this process (token bucket), so that capacity is left for tickets; 0 means no limit"`
 	TicketPolicy      delivery.Policy `env:"TICKET_POLICY" doc:"when the outcome of an attempt is unknown: idempotent, at-least-once or at-most-once; empty: idempotent over Resend, else at-least-once, because a rare duplicate ticket is better than none"`

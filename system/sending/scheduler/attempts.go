@@ -38,6 +38,9 @@ type attempt struct {
 	onExtraCapacity  bool // the attempt is slow, or expected to be, so it counts against SlowSends
 
 	slow, overdue, aborted bool
+
+	// isExtra: it uses no capacity, because it is a follower, or has passed its connection to one.
+	isExtra, isRecalled bool
 }
 
 // load sums up the attempts of an upstream.
@@ -71,7 +74,7 @@ func (u *Upstream) holdsForSlowDomain(e *Entry) bool {
 	return isQuickForOthers || u.s.reachedOrSetTimer(u.health.domainBreaker(e.Domain).succeededAt+domainStallTimeout)
 }
 
-// Granted reports that the permit of a [RequestPermit] has arrived. It assigns the permit and an idle connection to the
+// Granted reports that the permit of a [RequestPermit] has arrived. It assigns the permit and a connection to the
 // first ready entry, and returns that entry. If it returns nil, the caller must give the permit back.
 func (u *Upstream) Granted(urgent bool) *Entry {
 	u.pendingPermits--
@@ -79,18 +82,27 @@ func (u *Upstream) Granted(urgent bool) *Entry {
 		u.pendingUrgent--
 	}
 	e, _ := u.ready(1)
-	if e == nil || len(u.idle) == 0 || u.freeCapacity() <= 0 || u.Lane.stopped {
+	if e == nil || u.Lane.stopped || (!u.takeIdleConnection(e) && !u.claimAhead(e)) {
 		return nil
 	}
-	// Take the most recently used connection, so that the other connections expire under light traffic.
-	a := e.begin(Assignment{Upstream: u, Connection: u.idle[len(u.idle)-1], Detour: e.detourTo(u)})
-	u.idle = remove(u.idle, a.connection)
-	u.attempts = append(u.attempts, a)
+	a := e.attempt
 	a.permitWait = u.s.now - u.pendingSince
 	a.isProbe = u.health.isTrippedFor(e)
 	u.health.probedLast = a.isProbe
 	a.hasNoAlternative = e.findUpstream(func(other *Upstream) bool { return other != u && !e.wasJustRefused(other) }) == nil
 	return e
+}
+
+// takeIdleConnection begins an attempt on the most recently used connection, so that the other connections expire under
+// light traffic. It reports whether there was a connection and capacity.
+func (u *Upstream) takeIdleConnection(e *Entry) bool {
+	if len(u.idle) == 0 || u.freeCapacity() <= 0 {
+		return false
+	}
+	a := e.begin(Assignment{Upstream: u, Connection: u.idle[len(u.idle)-1], Detour: e.detourTo(u)})
+	u.idle = remove(u.idle, a.connection)
+	u.attempts = append(u.attempts, a)
+	return true
 }
 
 func (e *Entry) begin(assignment Assignment) *attempt {
@@ -134,7 +146,7 @@ func (e *Entry) Claimed(facts Facts) Reason {
 // Committed reports that the final dot is being sent, so the attempt can no longer be aborted.
 func (e *Entry) Committed() { e.attempt.dotAt = e.lane.s.now }
 
-func (a *attempt) awaitsProvider() bool { return a.claimedAt > 0 && a.reply == nil }
+func (a *attempt) awaitsProvider() bool { return a.claimedAt > 0 && a.reply == nil && !a.isRecalled }
 
 func (u *Upstream) watchAttempts() {
 	u.load = load{}
@@ -142,6 +154,7 @@ func (u *Upstream) watchAttempts() {
 		if a.awaitsProvider() {
 			u.watch(a)
 		}
+		u.watchFollower(a)
 		u.load.add(a)
 	}
 	u.peak = max(u.peak, u.load.active)
@@ -230,8 +243,8 @@ func (e *Entry) Gone() {
 	e.lane.entries--
 }
 
-// endAttempt frees the capacity and the connection. Both are held until the outcome is stored or, for a pipelined email,
-// is queued for a batched write. That limits the unknown outcomes that a kill leaves.
+// endAttempt frees the attempt's place, which is held until the outcome is stored or is queued for a batched write. That
+// limits the unknown outcomes that a kill leaves.
 func (e *Entry) endAttempt() {
 	a := e.attempt
 	e.attempt = nil
@@ -245,6 +258,5 @@ func (e *Entry) endAttempt() {
 	if a.reply != nil && a.reply.Result == Accepted {
 		a.upstream.grow(a)
 	}
-	a.upstream.attempts = remove(a.upstream.attempts, a)
-	a.connection.becomeIdle()
+	a.releaseConnection()
 }

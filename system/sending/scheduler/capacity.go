@@ -34,6 +34,7 @@ func (u *Upstream) grow(a *attempt) {
 		growth = max(growth, min(backlogGrowth, backlogSize-u.size))
 	}
 	u.size = min(u.size+growth, float64(u.Lane.MaxSize))
+	u.isGrowing = growth > 0 && u.size < float64(u.Lane.MaxSize)
 }
 
 // hasTicketBacklog reports that an attempt's ticket has waited long, and that the next emails wait for capacity, not

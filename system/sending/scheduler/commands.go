@@ -34,6 +34,16 @@ type Assignment struct {
 	// Return overrides the other fields: the email goes back to its queue without a claim, and [Entry.Gone] must
 	// follow.
 	Return bool
+	// Ahead: the Connection is still busy. The caller claims the row, and sends after the entry's [Turn].
+	Ahead bool
+}
+
+// Turn follows an [Assignment] that is Ahead, at most once and within a second. It may come before [Entry.Claimed].
+// Without a reason for Recall, the caller sends the email. With one, it ends the claim without sending and without a
+// cost, and reports no reply.
+type Turn struct {
+	*Entry
+	Recall Reason
 }
 
 // Slow says that an attempt has lasted for a second.

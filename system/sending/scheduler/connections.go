@@ -8,7 +8,7 @@ import (
 )
 
 // An upstream, which is one lane at one provider, dials while its entries (the waiting emails) lack connections. A dial
-// ends with [Connection.Connected] or [Connection.DialFailed]. An open connection is idle or carries one email, until it
+// ends with [Connection.Connected] or [Connection.DialFailed]. An open connection is idle or has a holder, until it
 // is closed.
 //
 // A dial that fails or is late has two possible causes. The server may limit its connections, and then the upstream
@@ -33,6 +33,9 @@ type Connection struct {
 	dialledAt, openedAt time.Duration
 	// number is how many connections the upstream had when this connection opened, itself included.
 	number int
+
+	follower *attempt // nil: no email is claimed ahead for it
+	isQuick  bool     // its last email was accepted within quickWithin
 }
 
 // dialPurpose says why a connection is opened.

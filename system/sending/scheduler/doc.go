@@ -13,6 +13,7 @@
 //   - capacity: how many attempts an upstream may have at a time.
 //   - dial: the opening of a connection, with its greeting and login.
 //   - final dot: the end of an email's content. After it, the provider may have the email.
+//   - follower: an email that is claimed ahead for a connection, which another email, its holder, still uses.
 //   - limit: how many connections a provider seems to allow an upstream.
 //   - peers: the other processes that use the same account.
 //   - permit: the right to send one email under the account's rate limit.
@@ -30,6 +31,18 @@
 //  5. Only now does the upstream choose: its first ready entry gets the permit and an idle connection, in an [Assignment].
 //  6. The caller claims the email's row and sends the email. It reports [Entry.Claimed], [Entry.Committed] and
 //     [Entry.Replied], and at last [Entry.Gone] or [Entry.Recorded], which free the connection and the capacity.
+//
+// # Claims ahead
+//
+// A saturated upstream gives a permit to a follower, whose claim then overlaps the holder's dialogue (ahead.go). An
+// upstream is saturated if it has no free capacity and is not growing, or uses all connections that the provider allows.
+//   - A connection has at most one follower, and only if its last email was accepted within 250 ms. Followers, and holders
+//     that have passed their connection on and are not yet recorded, are at most AheadShare of the busy connections.
+//   - Nothing is claimed ahead while an attempt is slow, after a failure that no success has followed, or while the upstream
+//     yields. A probe neither is a follower nor has one.
+//   - A follower gets its [Turn] with the holder's reply. It is recalled if the holder is slow or is not accepted, unless
+//     the holder is rejected for good before its dot. It is also recalled at a stop, at a suspension, when its breaker trips,
+//     and at any throttle of an API.
 //
 // # Providers
 //

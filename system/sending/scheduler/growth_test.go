@@ -50,6 +50,7 @@ func TestALastingBacklogOfTicketsGrowsTheLaneAtAFastServer(t *testing.T) {
 			cfg := laneConfig(primary)
 			cfg.MinSize = 8
 			cfg.MaxSize = c.maxSize
+			cfg.AheadShare = 0 // a round has no followers
 			l := w.addLane(cfg)
 			for i := range c.emails {
 				w.offer(l, Facts{Recipient: fmt.Sprintf("guest%d@example.test", i), Rank: c.rank})
@@ -62,5 +63,53 @@ func TestALastingBacklogOfTicketsGrowsTheLaneAtAFastServer(t *testing.T) {
 			w.sleep(2 * tidyEvery)
 			require.Len(t, w.open, cfg.MinSize, "it shrinks afterwards")
 		})
+	}
+}
+
+// sendFor lets each claim take claimTime, and each reply serverTime. It returns the most connections that were open.
+func (w *world) sendFor(d, claimTime, serverTime time.Duration) (peak int) {
+	for until := w.now + d; w.now < until; w.sleep(ms) {
+		for len(w.dials) > 0 {
+			w.endDial(w.dials[0], Accepted)
+		}
+		for len(w.asks) > 0 {
+			w.grant(0)
+		}
+		for _, t := range slices.Clone(w.assignments) {
+			switch {
+			case !t.claimed && w.now >= t.assignedAt+claimTime:
+				facts := t.Facts
+				facts.Age = w.now - t.offeredAt
+				w.claim(t, facts)
+			case t.claimed && !t.awaitsTurn() && w.now >= t.attempt.claimedAt+serverTime:
+				t.hasReplied = true
+				w.step(func() { t.Replied(Reply{Result: Accepted, ServerTime: serverTime}) })
+				w.endAssignment(t)
+			}
+		}
+		peak = max(peak, len(w.open))
+	}
+	return peak
+}
+
+func TestClaimsAheadChangeNoReasonToGrow(t *testing.T) {
+	for name, c := range map[string]struct {
+		rank                  Rank
+		claimTime, serverTime time.Duration
+		want                  int
+	}{
+		"a slow server":        {Urgent, 2 * ms, 20 * ms, 48},
+		"a slow database":      {Urgent, 20 * ms, 20 * ms, 8},
+		"a backlog of tickets": {Ticket, 20 * ms, 20 * ms, backlogSize},
+	} {
+		w := newWorld(t)
+		cfg := laneConfig(primary)
+		cfg.MinSize, cfg.MaxSize = 8, 48
+		l := w.addLane(cfg)
+		for i := range 600 {
+			w.offer(l, Facts{Recipient: fmt.Sprintf("guest%d@example.test", i), Rank: c.rank})
+		}
+		w.sendFor(200*ms, 20*ms, 20*ms) // the lane has no reason to grow yet, and so has followers
+		require.Equal(t, c.want, w.sendFor(sec, c.claimTime, c.serverTime), name)
 	}
 }

@@ -20,9 +20,14 @@ func TestAnyOrderOfEvents(t *testing.T) {
 		mixed.LoginProbes = rapid.Bool().Draw(t, "probes")
 		campaigns.LoginProbes = mixed.LoginProbes
 		lanes := []*Lane{w.addLane(mixed), w.addLane(mixed), w.addLane(campaigns)}
+		if rapid.Bool().Draw(t, "saturated") { // so that emails are claimed ahead
+			w.offerMany(lanes[0], "early#@0", 40)
+			w.run(time.Duration(rapid.IntRange(5, 12).Draw(t, "rounds"))*10*ms, allWork)
+		}
 		for range rapid.IntRange(1, 400).Draw(t, "events") {
 			w.happen(t, lanes)
 			w.requireNoEntryCouldStart()
+			w.requireFewFollowers()
 			w.requireTimers(t)
 		}
 
@@ -109,6 +114,8 @@ func (w *world) advanceAnyhow(t *rapid.T, assignment *assignment) {
 			return
 		}
 		w.claim(assignment, facts)
+	case assignment.awaitsTurn(), assignment.isRecalled():
+		w.advance(assignment, allWork)
 	case !assignment.committed && !assignment.aborted && rapid.Bool().Draw(t, "commits"):
 		assignment.committed = true
 		w.step(assignment.Committed)
@@ -142,6 +149,20 @@ func (w *world) requireNoEntryCouldStart() {
 			})
 			require.True(w.t, asked || (len(u.idle) == 0 && (dialled || redials || testsLimit || u.isFull())), "an entry could start")
 		}
+	}
+}
+
+// requireFewFollowers: no follower waits for a second, and a lane holds at most twice the claims of its connections.
+func (w *world) requireFewFollowers() {
+	claims := map[*Upstream]int{}
+	for _, t := range w.assignments {
+		require.False(w.t, t.awaitsTurn() && w.now >= t.assignedAt+slowAfter, "a follower still waits")
+		if t.Connection != nil {
+			claims[t.Upstream]++
+		}
+	}
+	for u, n := range claims {
+		require.LessOrEqual(w.t, n-len(u.attempts), u.Lane.MaxSize+u.Lane.SlowSends)
 	}
 }
 

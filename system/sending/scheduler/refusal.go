@@ -54,6 +54,9 @@ type refusalState struct {
 func (e *Entry) Replied(reply Reply) (record Record) {
 	a := e.attempt
 	u := a.upstream
+	if a.connection != nil {
+		a.judgeFollowers(reply)
+	}
 	a.reply = &reply
 	if e.lane.withdrawn {
 		e.lane.probedAt = u.s.now
@@ -77,6 +80,9 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 	if reply.Refused {
 		e.noteRefusal(a, past.strikes)
 		e.decideRefusal(&record)
+	}
+	if a.connection != nil {
+		a.passConnection()
 	}
 	record.Refusals = past.refusals
 	record.Strikes = past.strikes

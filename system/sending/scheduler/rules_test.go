@@ -253,7 +253,7 @@ func TestACampaignStartsSlowly(t *testing.T) {
 	w.offerMany(l, "c#@example.test", 100)
 	for w.acceptedBy(primary) < 50 {
 		w.run(10*ms, allWork)
-		require.LessOrEqual(t, len(w.assignments), cfg.MinSize+w.acceptedBy(primary)/4)
+		require.LessOrEqual(t, len(w.assignments)-l.upstreams[0].extra, cfg.MinSize+w.acceptedBy(primary)/4)
 	}
 	require.Len(t, w.open, cfg.MaxSize)
 }

@@ -34,6 +34,8 @@ type LaneConfig struct {
 	// The lane has capacity for MinSize to MaxSize attempts at each provider, and extra capacity for SlowSends slow
 	// attempts.
 	MinSize, MaxSize, SlowSends int
+	// AheadShare, from 0 to 1, is the share of the busy connections for which an email may be claimed ahead.
+	AheadShare float64
 
 	Window     int           // with more entries than this, waiting or not, the lane is full and may postpone entries
 	Keep       int           // how many waiting entries stay when the others are postponed
@@ -88,11 +90,13 @@ type Upstream struct {
 	index    int  // in LaneConfig.Providers
 	listed   bool // see [Scheduler.Order]
 
-	attempts []*attempt
-	load     load
-	size     float64
-	peak     int           // the most attempts at a time since the last tidy
-	fullAt   time.Duration // when the attempts last used all of size
+	attempts  []*attempt // the holders of connections
+	extra     int        // the other attempts: see [attempt.isExtra]
+	load      load
+	size      float64
+	peak      int           // the most attempts at a time since the last tidy
+	fullAt    time.Duration // when the attempts last used all of size
+	isGrowing bool          // the last accepted email has added capacity, and the next one may add more
 
 	pendingPermits, pendingUrgent int           // permits that are requested and not yet granted
 	pendingSince                  time.Duration // when pendingPermits was last 0
@@ -207,16 +211,20 @@ func (s *Scheduler) Provider(name string) *Provider {
 func (l *Lane) Stop() { l.stopped = true }
 
 // serve requests what the upstream's ready entries lack: first a connection, and then a permit for each idle
-// connection.
+// connection, or else for each place ahead.
 func (u *Upstream) serve() {
 	var ready int
-	u.next, ready = u.ready(u.freeCapacity())
+	_, ahead := u.placesAhead()
+	u.next, ready = u.ready(max(u.freeCapacity(), ahead))
 	usable := min(ready, u.freeCapacity())
 	u.needsConnection = usable > 0 && len(u.idle) == 0 && u.pendingPermits == 0
 	if u.needsConnection {
 		u.dial(usable, forEmail)
 	}
 	usable = min(usable, len(u.idle))
+	if ahead > 0 && ready > 0 && u.mayGoAhead(u.next) {
+		usable = min(ready, ahead)
+	}
 	urgent := usable > 0 && u.next.Rank == Urgent
 	if u.pendingPermits == 0 {
 		u.pendingSince = u.s.now

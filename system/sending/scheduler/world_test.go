@@ -37,7 +37,10 @@ type world struct {
 type assignment struct {
 	Assignment
 	claimed, committed, aborted bool
+	hasReplied                  bool
 	record                      *Record
+	turn                        *Turn // of one that is Ahead
+	assignedAt                  time.Duration
 }
 
 // outcome is the end of an assignment.
@@ -57,7 +60,7 @@ func newWorld(t require.TestingT) *world {
 
 func laneConfig(providers ...string) LaneConfig {
 	return LaneConfig{
-		Providers: providers, LoginProbes: true, MinSize: 2, MaxSize: 8, SlowSends: 4, Keep: 2, RetryDelay: retryDelay, MaxWait: 9 * time.Minute,
+		Providers: providers, LoginProbes: true, MinSize: 2, MaxSize: 8, SlowSends: 4, AheadShare: 1, Keep: 2, RetryDelay: retryDelay, MaxWait: 9 * time.Minute,
 	}
 }
 
@@ -93,10 +96,18 @@ func (w *world) carryOut(command Command) {
 		require.Nil(w.t, w.assignmentOf(c.Entry), "an entry has one assignment at a time")
 		if c.Connection != nil {
 			require.GreaterOrEqual(w.t, w.now, c.dueAt, "its row is not due")
-			require.True(w.t, slices.Contains(w.open, c.Connection) && !w.isInUse(c.Connection), "it needs an idle connection")
+			require.Contains(w.t, w.open, c.Connection)
+			require.Len(w.t, w.usersOf(c.Connection), map[bool]int{true: 1}[c.Ahead], "it needs an idle connection, or one without a follower")
 			require.True(w.t, c.Upstream.allows(c.Entry))
 		}
-		w.assignments = append(w.assignments, &assignment{Assignment: c})
+		w.assignments = append(w.assignments, &assignment{Assignment: c, assignedAt: w.now})
+	case Turn:
+		t := w.assignmentOf(c.Entry)
+		require.True(w.t, t.awaitsTurn(), "only a follower gets a turn, and only one")
+		if c.Recall == "" {
+			require.Equal(w.t, []*assignment{t}, w.usersOf(t.Connection), "the holder must have had its reply")
+		}
+		t.turn = &c
 	case Abort:
 		require.False(w.t, w.assignmentOf(c.Entry).committed, "the provider may have it")
 		w.assignmentOf(c.Entry).aborted = true
@@ -107,9 +118,16 @@ func (w *world) carryOut(command Command) {
 	}
 }
 
-func (w *world) isInUse(c *Connection) bool {
-	return slices.ContainsFunc(w.assignments, func(t *assignment) bool { return t.Connection == c })
+func (w *world) isInUse(c *Connection) bool { return len(w.usersOf(c)) > 0 }
+
+// usersOf leaves out an email that has had its reply.
+func (w *world) usersOf(c *Connection) []*assignment {
+	return slices.DeleteFunc(slices.Clone(w.assignments), func(t *assignment) bool { return t.Connection != c || t.hasReplied })
 }
+
+func (t *assignment) awaitsTurn() bool { return t.Ahead && t.turn == nil }
+
+func (t *assignment) isRecalled() bool { return t.turn != nil && t.turn.Recall != "" }
 
 func (w *world) assignmentOf(e *Entry) *assignment {
 	if i := slices.IndexFunc(w.assignments, func(t *assignment) bool { return t.Entry == e }); i >= 0 {
@@ -161,6 +179,7 @@ func (w *world) reply(t *assignment, result Result) {
 		Result: result, Cause: errFailed, ServerTime: w.now - t.attempt.began,
 		Refused: !slices.Contains([]Result{Accepted, Permanent, Lost}, result), Costs: result == Deferred || (result == Silent && !t.aborted),
 	}
+	t.hasReplied = true
 	w.step(func() { t.record = new(t.Replied(reply)) })
 	w.log = append(w.log, outcome{w.now, t.Recipient, t.Upstream.Provider.Name, result, t.record.Costs})
 }
@@ -218,6 +237,9 @@ func (w *world) advance(t *assignment, answer providers) {
 		w.reply(t, NoConnection)
 	case !t.claimed:
 		w.claim(t, t.Facts)
+	case t.awaitsTurn():
+	case t.isRecalled():
+		t.record = &Record{Stays: true}
 	case t.aborted:
 		w.reply(t, Silent)
 	default:

@@ -189,13 +189,9 @@ func (w *Worker) sendRendered(ctx context.Context, c *claimed) (result, error) {
 	var reason scheduler.Reason
 	w.dispatcher.step(func() { reason = c.entry.Claimed(facts) })
 	if reason != "" { // the row's facts forbid this attempt
-		res := postpone(because(reason), atOnce)
-		res.stays = true
-		return res, nil
+		return backToLane(reason), nil
 	}
-	res := w.transmit(c, lease)
-	w.reportReply(c, &res)
-	return res, nil
+	return w.transmitInTurn(c, lease), nil
 }
 
 // recordProvider writes the assignment's provider into the row before anything is sent, if the row may switch
@@ -212,12 +208,10 @@ func (w *Worker) recordProvider(ctx context.Context, c *claimed, facts scheduler
 }
 
 // transmit is the dialogue with a provider.
-func (w *Worker) transmit(c *claimed, lease held) result {
+func (w *Worker) transmit(c *claimed, m mail.Message, lease held) result {
 	row := c.row
 	began := w.cfg.Now()
-	id, err := c.sender.Send(c.watch.sending, mail.Message{
-		From: w.cfg.From, To: row.Recipient, IdempotencyKey: row.DedupeKey, Bytes: c.bytes, Expires: expiry(row, lease.until),
-	}, func() error {
+	id, err := c.sender.Send(c.watch.sending, m, func() error {
 		failpoint.At(fpBeforeDot)
 		w.dispatcher.step(c.entry.Committed) // no abort follows it
 		c.watch.isPastDot.Store(true)

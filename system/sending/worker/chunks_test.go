@@ -29,7 +29,7 @@ const campaignWorkers = 4
 
 // campaign is the rows, the broker and the mail server of a marketing lane.
 type campaign struct {
-	Store  // nil: a test fails if it needs more than Claim, Accepted and Extend
+	Store  // nil: a test fails if it needs more than its methods below
 	chunks *Chunks
 	ids    []uuid.UUID
 	takes  func(reader int) time.Duration
@@ -38,6 +38,7 @@ type campaign struct {
 	rows          map[uuid.UUID]*delivery.Row
 	copies        map[string]int
 	sending, most int
+	givenBack     []delivery.Refusal
 	published     []amqp.Message
 	brokerDown    bool
 }
@@ -81,6 +82,19 @@ func (c *campaign) Accepted(_ context.Context, id uuid.UUID, _ int64, _ string) 
 	c.rows[id].Status = delivery.Sent
 	c.sending--
 	return delivery.Outcome{Applied: true, Row: *c.rows[id]}, nil
+}
+
+func (c *campaign) Transient(_ context.Context, id uuid.UUID, _ int64, why delivery.Refusal) (delivery.Outcome, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rows[id].Status = delivery.Pending
+	c.sending--
+	c.givenBack = append(c.givenBack, why)
+	return delivery.Outcome{Applied: true, Row: *c.rows[id], Wait: why.RetryAfter}, nil
+}
+
+func (*campaign) StoreRendered(_ context.Context, _ uuid.UUID, _ int64, mail []byte) ([]byte, error) {
+	return mail, nil
 }
 
 func (*campaign) Extend(context.Context, uuid.UUID, int64) (time.Duration, error) {
@@ -180,7 +194,7 @@ func TestChunksAndSingleMessagesShareTheWorkers(t *testing.T) {
 		handlers.Wait()
 		require.EqualValues(t, 22, acks.Load())
 		require.Len(t, c.copies, 220)
-		require.Equal(t, campaignWorkers, c.most, "so many emails are UNKNOWN after a kill")
+		require.Equal(t, 2*campaignWorkers, c.most, "so many emails are UNKNOWN after a kill")
 		require.Empty(t, c.published)
 	})
 }

@@ -46,7 +46,9 @@ func (d *dispatcher) carryOut(command scheduler.Command) {
 	case scheduler.RequestPermit:
 		go c.Lane.Owner.(*Worker).takePermit(c)
 	case scheduler.Assignment:
-		c.Owner.(*job).assignments <- c
+		c.Owner.(*job).assign(c)
+	case scheduler.Turn:
+		c.Owner.(*job).turn <- c.Recall
 	case scheduler.Slow:
 		c.Owner.(*job).watch.becomeSlow()
 	case scheduler.Overdue:

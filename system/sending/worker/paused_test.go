@@ -63,6 +63,6 @@ func TestATimeoutCountsAgainstTheProviderOnlyWithinTheLease(t *testing.T) {
 		leaseEnd := w.now.Add(45 * time.Second)
 		c := &claimed{job: &job{}, row: row(), sender: timingOut{w}, provider: worker.providers[worker.cfg.Providers[0].Name]}
 		c.watch = &watch{w: worker, sending: t.Context(), heldUntil: leaseEnd}
-		require.Equal(t, want, meanings[worker.transmit(c, held{since: w.now, until: leaseEnd}).kind].result, "after %s", took)
+		require.Equal(t, want, meanings[worker.transmit(c, mail.Message{}, held{since: w.now, until: leaseEnd}).kind].result, "after %s", took)
 	}
 }

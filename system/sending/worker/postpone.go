@@ -30,6 +30,13 @@ func postpone(why error, wait time.Duration) result {
 	return r
 }
 
+// backToLane is postpone for an email that goes on waiting in the lane.
+func backToLane(reason scheduler.Reason) result {
+	r := postpone(because(reason), atOnce)
+	r.stays = true
+	return r
+}
+
 // postponeSpaced is postpone for a reason that may end at any time.
 func (w *Worker) postponeSpaced(row delivery.Row, reason scheduler.Reason) result {
 	return postpone(because(reason), w.spacedWait(row))

@@ -1,0 +1,48 @@
+package worker
+
+import (
+	"mailproof/system/mail"
+	"mailproof/system/sending/scheduler"
+)
+
+// limitedAheadShare is the share of the connections that get an email ahead in a lane with a rate limit of its own. More
+// would only add to the unknown outcomes of a kill, because the limit sets the pace.
+const limitedAheadShare = 0.25
+
+func aheadShare(limit Limiter) float64 {
+	if limit != nil {
+		return limitedAheadShare
+	}
+	return 1
+}
+
+// transmitInTurn is [Worker.transmit] for an email that may have been claimed ahead. A recalled email has sent no body,
+// and waits in the lane again.
+func (w *Worker) transmitInTurn(c *claimed, lease held) result {
+	m := mail.Message{
+		From: w.cfg.From, To: c.row.Recipient, IdempotencyKey: c.row.DedupeKey, Bytes: c.bytes, Expires: expiry(c.row, lease.until),
+	}
+	if c.turn != nil {
+		if connection, ok := c.sender.(mail.Pipeliner); ok && len(c.turn) == 0 {
+			c.sender = connection.Announce(m)
+			defer func() { _ = c.sender.Close() }() // it cannot fail
+		}
+		if reason := w.awaitTurn(c); reason != "" {
+			return backToLane(reason)
+		}
+	}
+	res := w.transmit(c, m, lease)
+	w.reportReply(c, &res)
+	return res
+}
+
+// awaitTurn returns why the email is recalled, or "".
+func (w *Worker) awaitTurn(c *claimed) scheduler.Reason {
+	select {
+	case reason := <-c.turn:
+		return reason
+	case <-w.suspension.Load().begun:
+		w.dispatcher.step(c.entry.Recall)
+		return <-c.turn
+	}
+}
