@@ -518,11 +518,11 @@ func settleEvents(token uint8) []diffEvent {
 			if err != nil {
 				return nil, err
 			}
-			asked := make([]accepting, len(all))
+			asked := make([]Acceptance, len(all))
 			for i, r := range all {
-				asked[i] = accepting{id: r.ID, token: int64(token), providerID: "250"}
+				asked[i] = Acceptance{ID: r.ID, Token: int64(token), ProviderID: "250"}
 			}
-			answers, err := s.acceptedGroup(ctx, asked)
+			answers, err := s.AcceptEach(ctx, asked)
 			var moved []Row
 			for _, a := range answers {
 				if a != nil {

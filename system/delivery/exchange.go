@@ -11,14 +11,14 @@ import (
 // change is one request of a worker: a claim, or an accepted email.
 type change struct {
 	claim  *claiming
-	accept *accepting
+	accept *Acceptance
 }
 
 func (q change) id() uuid.UUID {
 	if q.claim != nil {
 		return q.claim.id
 	}
-	return q.accept.id
+	return q.accept.ID
 }
 
 // changeResult is the answer to a change.
@@ -40,7 +40,7 @@ func (s *Store) change(ctx context.Context, q change) (a changeResult, err error
 	if q.claim != nil {
 		a.claim, err = s.Claim(ctx, q.claim.id, q.claim.claimID)
 	} else {
-		a.outcome, err = s.Accepted(ctx, q.accept.id, q.accept.token, q.accept.providerID)
+		a.outcome, err = s.Accepted(ctx, q.accept.ID, q.accept.Token, q.accept.ProviderID)
 	}
 	return a, err
 }
@@ -48,7 +48,7 @@ func (s *Store) change(ctx context.Context, q change) (a changeResult, err error
 // changes answers in order, with nil for a row that needs its single statement.
 func (s *Store) changes(ctx context.Context, asked []change) ([]*changeResult, error) {
 	var claims []claiming
-	var accepts []accepting
+	var accepts []Acceptance
 	for _, q := range asked {
 		if q.claim != nil {
 			claims = append(claims, *q.claim)
@@ -78,13 +78,13 @@ func (s *Store) changes(ctx context.Context, asked []change) ([]*changeResult, e
 }
 
 // exchange is accepted_group and claim_group in one transaction and one round trip.
-func (s *Store) exchange(ctx context.Context, accepts []accepting, claims []claiming) (outcomes []*Outcome, won []*Claim, err error) {
+func (s *Store) exchange(ctx context.Context, accepts []Acceptance, claims []claiming) (outcomes []*Outcome, won []*Claim, err error) {
 	pool, pipelines := s.db.(interface {
 		SendBatch(context.Context, *pgx.Batch) pgx.BatchResults
 	})
 	if !pipelines || len(accepts) == 0 || len(claims) == 0 {
 		if len(accepts) > 0 {
-			outcomes, err = s.acceptedGroup(ctx, accepts)
+			outcomes, err = s.AcceptEach(ctx, accepts)
 		}
 		if len(claims) > 0 && err == nil {
 			won, err = s.claimGroup(ctx, claims)

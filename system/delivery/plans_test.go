@@ -85,16 +85,16 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 		}
 		claims, err := s.claimGroup(t.Context(), asked)
 		require.NoError(t, err)
-		stores, accepts := make([]storing, len(ids)), make([]accepting, len(ids))
+		stores, accepts := make([]storing, len(ids)), make([]Acceptance, len(ids))
 		for i, c := range claims {
 			require.NotNil(t, c)
 			require.NotNil(t, c.Row)
 			stores[i] = storing{id: ids[i], token: c.Token, mail: []byte("mail")}
-			accepts[i] = accepting{id: ids[i], token: c.Token, providerID: "250"}
+			accepts[i] = Acceptance{ID: ids[i], Token: c.Token, ProviderID: "250"}
 		}
 		_, err = s.storeGroup(t.Context(), stores)
 		require.NoError(t, err)
-		_, err = s.acceptedGroup(t.Context(), accepts)
+		_, err = s.AcceptEach(t.Context(), accepts)
 		require.NoError(t, err)
 		require.NoError(t, tx.QueryRow(t.Context(), soFar, read).Scan(&read))
 	}

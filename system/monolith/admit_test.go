@@ -143,7 +143,7 @@ func TestTheCheckOutlivesACrash(t *testing.T) {
 	ticket := reset("bad")
 	ticket.Template = "ticket-confirmed"
 	s.send(ticket)
-	claims, err := s.claimEach(t.Context(), one[[]uuid.UUID](s, `SELECT array_agg(id) FROM notifications`))
+	_, claims, err := s.exchange(t.Context(), nil, one[[]uuid.UUID](s, `SELECT array_agg(id) FROM notifications`))
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
 	s.leasesRunOut()

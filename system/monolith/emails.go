@@ -33,6 +33,10 @@ func (c claimingStore) Claim(ctx context.Context, id, _ uuid.UUID) (delivery.Cla
 }
 
 func (c claimingStore) Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (delivery.Outcome, error) {
+	if shared := c.s.loop.Record(ctx, delivery.Acceptance{ID: id, Token: token, ProviderID: providerID}); shared != nil {
+		c.s.loop.Sent()
+		return *shared, nil
+	}
 	outcome, err := c.BatchingStore.Accepted(ctx, id, token, providerID)
 	if err == nil {
 		c.s.loop.Sent()
@@ -49,24 +53,25 @@ const (
 	rejectsLongest = 10 * time.Minute
 )
 
-// claimEach claims a batch, or one email after the other if that fails. After an error it still returns what it has won.
-func (s *Service) claimEach(ctx context.Context, ids []uuid.UUID) ([]delivery.Claim, error) {
-	won, err := s.commitClaims(ctx, ids)
+// exchange records and claims a batch. If that fails, it records nothing, and claims one email after the other. After an
+// error it still returns what it has won.
+func (s *Service) exchange(ctx context.Context, accepted []delivery.Acceptance, ids []uuid.UUID) ([]*delivery.Outcome, []delivery.Claim, error) {
+	recorded, won, err := s.commitClaims(ctx, accepted, ids)
 	if err == nil {
 		for _, id := range ids {
 			delete(s.leftOut, id)
 		}
-		return won, nil
+		return recorded, won, nil
 	}
 	won = nil
 	for _, id := range ids {
 		claim, err := s.claimOne(ctx, id)
 		if err != nil {
-			return won, err
+			return nil, won, err
 		}
 		won = append(won, claim...)
 	}
-	return won, nil
+	return nil, won, nil
 }
 
 // claimOne returns no claim if the row rejects it, after an alert, and an error if the database
@@ -74,7 +79,7 @@ func (s *Service) claimEach(ctx context.Context, ids []uuid.UUID) ([]delivery.Cl
 func (s *Service) claimOne(ctx context.Context, id uuid.UUID) ([]delivery.Claim, error) {
 	var cause error
 	for range proofs {
-		won, err := s.commitClaims(ctx, []uuid.UUID{id})
+		_, won, err := s.commitClaims(ctx, nil, []uuid.UUID{id})
 		if err == nil {
 			return won, nil
 		}
@@ -88,41 +93,53 @@ func (s *Service) claimOne(ctx context.Context, id uuid.UUID) ([]delivery.Claim,
 	return nil, s.alerts.Raise(ctx, alerts.Alert{Kind: alerts.MessageFailed, Subject: "notification/" + id.String(), Detail: cause.Error()})
 }
 
-// commitClaims claims emails, and keeps requests and those whose order is still PLACED (A1-05, C-03).
-// It commits before anything is sent. If the reply to the commit was lost, the next call gives the
-// emails back first.
-func (s *Service) commitClaims(ctx context.Context, ids []uuid.UUID) (won []delivery.Claim, err error) {
+// commitClaims claims emails, and records accepted ones. It commits before anything is sent. If the reply to the commit
+// was lost, the next call gives the claimed emails back first.
+func (s *Service) commitClaims(
+	ctx context.Context, accepted []delivery.Acceptance, ids []uuid.UUID,
+) (recorded []*delivery.Outcome, won []delivery.Claim, err error) {
 	if err := s.giveBack(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	s.unsure = uuid.New()
 	s.unsureRows = nil
-	err = pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
-		emails := s.emails.On(tx)
-		claims, err := emails.ClaimEach(ctx, ids, s.unsure)
-		if err != nil || len(claims) == 0 {
-			return err
+	err = pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) (err error) {
+		if len(ids) > 0 {
+			won, err = s.claimStanding(ctx, tx, ids)
 		}
-		for _, c := range claims {
-			s.unsureRows = append(s.unsureRows, c.Row.ID)
+		if len(accepted) > 0 && err == nil { // last, so that these rows are not locked while a claim waits
+			recorded, err = s.emails.On(tx).AcceptEach(ctx, accepted)
 		}
-		standing, err := standingOrders(ctx, tx, claims)
-		if err != nil {
-			return err
-		}
-		for _, c := range claims {
-			if contract.IsRequestKey(c.Row.DedupeKey) || slices.Contains(standing, c.Row.BookingID) {
-				won = append(won, c)
-			} else if err := withdraw(ctx, emails, c); err != nil {
-				return err
-			}
-		}
-		return nil
+		return err
 	})
 	if err == nil {
 		s.unsure = uuid.Nil()
 	}
-	return won, err
+	return recorded, won, err
+}
+
+// claimStanding claims emails, and keeps requests and those whose order is still PLACED (A1-05, C-03).
+func (s *Service) claimStanding(ctx context.Context, tx pgx.Tx, ids []uuid.UUID) (won []delivery.Claim, err error) {
+	emails := s.emails.On(tx)
+	claims, err := emails.ClaimEach(ctx, ids, s.unsure)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range claims {
+		s.unsureRows = append(s.unsureRows, c.Row.ID)
+	}
+	standing, err := standingOrders(ctx, tx, claims)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range claims {
+		if contract.IsRequestKey(c.Row.DedupeKey) || slices.Contains(standing, c.Row.BookingID) {
+			won = append(won, c)
+		} else if err := withdraw(ctx, emails, c); err != nil {
+			return nil, err
+		}
+	}
+	return won, nil
 }
 
 // standingOrders returns those orders of the claims that are still PLACED. Requests need no statement.

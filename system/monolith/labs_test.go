@@ -195,7 +195,7 @@ func TestLabOrderChangedBehindTheApplication(t *testing.T) {
 				require.NoError(t, err)
 			}
 			s.exec(sql)
-			claims, err := s.claimEach(t.Context(), one[[]uuid.UUID](s, `SELECT array_agg(id) FROM notifications`))
+			_, claims, err := s.exchange(t.Context(), nil, one[[]uuid.UUID](s, `SELECT array_agg(id) FROM notifications`))
 			require.NoError(t, err)
 			t.Logf("%d of 2 emails claimed", len(claims))
 			require.Len(t, claims, 1)

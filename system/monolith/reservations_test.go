@@ -33,7 +33,7 @@ func TestReservationTakesTheFirstFreeRowsOfEachType(t *testing.T) {
 	s.peerReserves(ids[:1])
 	_, err := s.Cancel(t.Context(), "o1")
 	require.NoError(t, err)
-	_, err = s.claimEach(t.Context(), []uuid.UUID{ids[2], ids[5]})
+	_, _, err = s.exchange(t.Context(), nil, []uuid.UUID{ids[2], ids[5]})
 	require.NoError(t, err)
 	s.exec(`UPDATE notifications SET expires_at = now() WHERE booking_id = 'o3'`)
 	s.exec(`UPDATE notifications SET next_attempt_at = now() + interval '1 hour' WHERE booking_id = 'o4'`)

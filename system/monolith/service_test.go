@@ -361,17 +361,17 @@ func TestEmailIsSentAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, map[string]string{"POLICY": "at-most-once"})
 	var lost atomic.Bool
-	loseFirstReply := func(ctx context.Context, ids []uuid.UUID) ([]delivery.Claim, error) {
+	loseFirstReply := func(ctx context.Context, accepted []delivery.Acceptance, ids []uuid.UUID) ([]*delivery.Outcome, []delivery.Claim, error) {
 		if lost.Load() {
-			return s.claimEach(ctx, ids)
+			return s.exchange(ctx, accepted, ids)
 		}
 		s.unsure = uuid.New()
 		claims, err := s.emails.ClaimEach(ctx, ids, s.unsure)
 		lost.Store(len(claims) == 1)
-		return nil, errors.Join(err, io.ErrUnexpectedEOF)
+		return nil, nil, errors.Join(err, io.ErrUnexpectedEOF)
 	}
 	s.loop = polling.New(polling.Config{
-		Workers: 1, MaxWorkers: 1, Types: s.cfg.types(), Claimable: s.cursor.Claimable, ClaimEach: loseFirstReply, Reserve: s.reserve, Retry: s.retry,
+		Workers: 1, MaxWorkers: 1, Types: s.cfg.types(), Claimable: s.cursor.Claimable, Exchange: loseFirstReply, Reserve: s.reserve, Retry: s.retry,
 	})
 	_, err := s.Place(t.Context(), "o1", details("ann"))
 	require.NoError(t, err)

@@ -19,8 +19,8 @@
 //   - nobody waits unseen: an urgent email that has waited for a minute has raised an alert
 //   - bounded effort: attempts and logins keep to their backoffs, no email is given up early, and one that is always
 //     refused while others pass ends
-//   - safety: none is lost, none is sent twice unless its policy allows that, and none after a cancellation, a
-//     verdict on its address, or any verdict of the primary
+//   - safety: none is lost, none is sent twice unless its policy allows that, and none without a claim, or after a
+//     cancellation, a verdict on its address, or any verdict of the primary
 //   - no false alarm: no gauge or alert calls a provider failed that would have accepted new emails throughout
 //   - a broken process slows no other: 95 % of what the healthy ones send alone has arrived at most 20 s later
 //

@@ -194,10 +194,18 @@ func (s batchClaims) Claim(ctx context.Context, id, _ uuid.UUID) (delivery.Claim
 	return s.loop.Claim(ctx, id)
 }
 
+func (s batchClaims) Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (delivery.Outcome, error) {
+	defer s.loop.Sent()
+	if shared := s.loop.Record(ctx, delivery.Acceptance{ID: id, Token: token}); shared != nil {
+		return *shared, nil
+	}
+	return s.store.Accepted(ctx, id, token, providerID)
+}
+
 func (p *process) startMonolithd(ctx context.Context, cfg monolith.Config) {
 	loop := polling.New(polling.Config{
 		Workers: cfg.Workers, MaxWorkers: cfg.MaxWorkers, SlowSends: cfg.SlowSends, Types: laneTypes,
-		Claimable: p.store.claimable, ClaimEach: p.store.claimEach, Retry: retry.Retrier{Backoff: retry.Default(), Log: quiet},
+		Claimable: p.store.claimable, Exchange: p.store.exchange, Retry: retry.Retrier{Backoff: retry.Default(), Log: quiet},
 		Reserve: p.store.newReservation().renew,
 	})
 	wc := p.workerConfig(contract.TicketConfirmation, cfg.MaxWorkers, cfg.SlowSends, noBroker{})

@@ -119,6 +119,7 @@ func judge(w, alone *world) *judgement {
 	j := newJudgement(w)
 	for _, e := range w.emails {
 		j.checkCopies(e)
+		j.checkClaims(e)
 		j.checkState(e)
 		j.checkRoute(e)
 		j.checkEffort(e)
@@ -364,6 +365,16 @@ func (j *judgement) checkCopies(e *email) {
 			if earlier.accepted || earlier.unanswered() && !mayRepeat {
 				j.violated(safety, e, "an attempt begins at %s, although an earlier one may have delivered it", a.from)
 			}
+		}
+	}
+}
+
+// checkClaims finds an envelope that has left before its claim was committed, and a body that has followed a recall.
+func (j *judgement) checkClaims(e *email) {
+	for _, a := range e.attempts {
+		i := slices.IndexFunc(e.claims, func(c span) bool { return c.from <= a.from && a.dotAt <= c.to })
+		if i < 0 {
+			j.violated(safety, e, "no claim lasts from the attempt at %s until its dot", a.from)
 		}
 	}
 }

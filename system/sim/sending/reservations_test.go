@@ -6,7 +6,6 @@ import (
 	"uuid"
 
 	"mailproof/system/contract"
-	"mailproof/system/delivery"
 	"mailproof/system/monolith/polling"
 )
 
@@ -49,9 +48,4 @@ func (own *reservation) renew(_ context.Context, r polling.Reservation) (c polli
 		}
 	})
 	return c, nil
-}
-
-func (s batchClaims) Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (delivery.Outcome, error) {
-	s.loop.Sent()
-	return s.store.Accepted(ctx, id, token, providerID)
 }

@@ -30,7 +30,8 @@ type email struct {
 	changed    time.Duration
 	rendered   []byte
 	lastError  string
-	lostClaims int // of monolithd
+	lostClaims int    // of monolithd
+	claims     []span // to is forever while the row is SENDING
 
 	uncounted   time.Duration // the retry delays after its clear failures
 	delayCounts bool          // its last failure was no clear one
@@ -89,6 +90,7 @@ func (w *world) claim(e *email) delivery.Claim {
 	if won {
 		e.row = claimed
 		e.token++
+		e.claims = append(e.claims, span{w.now(), forever})
 		e.changed = w.now()
 		e.leaseUntil = w.now() + w.configured.lease
 		return delivery.Claim{Row: new(w.rowOf(e)), LeaseLeft: w.configured.lease, Status: delivery.Sending, Token: e.token}
@@ -136,8 +138,11 @@ func (s store) claimable(_ context.Context, limits map[contract.MailType]int, ex
 	return rows, nil
 }
 
-func (s store) claimEach(_ context.Context, ids []uuid.UUID) (won []delivery.Claim, _ error) {
+func (s store) exchange(_ context.Context, accepted []delivery.Acceptance, ids []uuid.UUID) (recorded []*delivery.Outcome, won []delivery.Claim, _ error) {
 	s.statement(func() {
+		for _, a := range accepted {
+			recorded = append(recorded, new(s.w.record(a.ID, delivery.Refusal{}, s.w.accept(a.Token))))
+		}
 		for _, id := range ids {
 			if c := s.w.claim(s.w.byID[id]); c.Row != nil {
 				won = append(won, c)
@@ -146,7 +151,7 @@ func (s store) claimEach(_ context.Context, ids []uuid.UUID) (won []delivery.Cla
 			}
 		}
 	})
-	return won, nil
+	return recorded, won, nil
 }
 
 // rank is lower for an email that goes first.
@@ -181,29 +186,42 @@ func (s store) failOver(_ context.Context, id uuid.UUID, token int64, provider, 
 	return got, err
 }
 
-// outcome records the end of an attempt.
-func (s store) outcome(id uuid.UUID, r delivery.Refusal, transition func(rowmodel.Row) (rowmodel.Row, bool)) (out delivery.Outcome, _ error) {
-	s.statement(func() {
-		e := s.w.read(s.w.byID[id])
-		claimed := e.row.Row
-		row, ok := transition(claimed)
-		out.Applied = s.w.apply(e, row, ok)
-		if ok && e.row.Status == rowmodel.Failed {
-			out.Wait = cmp.Or(r.RetryAfter, s.w.configured.retryDelay(int(e.row.Attempts)))
-			e.due = s.w.now() + out.Wait
-			e.delayCounts = row.Attempts != claimed.Attempts || row.Unresolved == claimed.Unresolved
-			if !e.delayCounts {
-				e.uncounted += out.Wait
-			}
-		}
-		e.lastError = cmp.Or(r.Err, e.lastError)
-		out.Row = s.w.rowOf(e)
-	})
+// transition is one of the model's.
+type transition func(rowmodel.Row) (rowmodel.Row, bool)
+
+func (s store) outcome(id uuid.UUID, r delivery.Refusal, move transition) (out delivery.Outcome, _ error) {
+	s.statement(func() { out = s.w.record(id, r, move) })
 	return out, nil
 }
 
+// record stores the end of an attempt.
+func (w *world) record(id uuid.UUID, r delivery.Refusal, move transition) (out delivery.Outcome) {
+	e := w.read(w.byID[id])
+	claimed := e.row.Row
+	row, ok := move(claimed)
+	out.Applied = w.apply(e, row, ok)
+	if ok && claimed.Status == rowmodel.Sending {
+		e.claims[len(e.claims)-1].to = w.now()
+	}
+	if ok && e.row.Status == rowmodel.Failed {
+		out.Wait = cmp.Or(r.RetryAfter, w.configured.retryDelay(int(e.row.Attempts)))
+		e.due = w.now() + out.Wait
+		e.delayCounts = row.Attempts != claimed.Attempts || row.Unresolved == claimed.Unresolved
+		if !e.delayCounts {
+			e.uncounted += out.Wait
+		}
+	}
+	e.lastError = cmp.Or(r.Err, e.lastError)
+	out.Row = w.rowOf(e)
+	return out
+}
+
+func (w *world) accept(token int64) transition {
+	return func(r rowmodel.Row) (rowmodel.Row, bool) { return w.model.Accepted(r, uint8(token)) }
+}
+
 func (s store) Accepted(_ context.Context, id uuid.UUID, token int64, _ string) (delivery.Outcome, error) {
-	return s.outcome(id, delivery.Refusal{}, func(r rowmodel.Row) (rowmodel.Row, bool) { return s.w.model.Accepted(r, uint8(token)) })
+	return s.outcome(id, delivery.Refusal{}, s.w.accept(token))
 }
 
 func (s store) Transient(_ context.Context, id uuid.UUID, token int64, why delivery.Refusal) (delivery.Outcome, error) {

@@ -242,6 +242,7 @@ func (w *world) snapshot() *world {
 	for _, live := range w.emails {
 		e := *live
 		e.attempts = nil
+		e.claims = slices.Clone(live.claims)
 		for _, a := range live.attempts {
 			copied := *a
 			copied.email = &e
