@@ -108,7 +108,9 @@ func emailsBeforeLastEnvelopes(attempts []evidence.Attempt) map[*evidence.Attemp
 	}
 	before := map[*evidence.Attempt]*evidence.Attempt{}
 	for _, pair := range lastTwo {
-		if holder, last := pair[0], pair[1]; holder != nil && holder.DotAt > 0 && !hasBody(last) {
+		holder := pair[0]
+		last := pair[1]
+		if holder != nil && holder.DotAt > 0 && !hasBody(last) {
 			before[last] = holder
 		}
 	}

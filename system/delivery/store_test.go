@@ -333,6 +333,18 @@ func TestClaimableReadsWhatClaimEachWins(t *testing.T) {
 	require.Contains(t, read(10), first)
 }
 
+func TestAClaimThatIsGivenBackCanKeepItsPlace(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, AtLeastOnce)
+	recalled, deferred, waiting := b.ticket("1"), b.ticket("2"), b.ticket("3")
+	for _, c := range must(b.ClaimEach(t.Context(), []uuid.UUID{recalled, deferred}, uuid.New()))(t) {
+		after := map[uuid.UUID]time.Duration{recalled: -time.Hour, deferred: time.Microsecond}[c.Row.ID]
+		require.Zero(t, must(b.Transient(t.Context(), c.Row.ID, c.Token, Refusal{Free: true, RetryAfter: after}))(t).Wait/time.Millisecond)
+	}
+	due := must(b.NewCursor().Claimable(t.Context(), map[contract.MailType]int{contract.TicketConfirmation: 3}, nil))(t)
+	require.Equal(t, []uuid.UUID{recalled, waiting, deferred}, ids(due))
+}
+
 // A takeover needs the database to have been up for longer than a lease: what
 // was sent while it was down could not be marked.
 func TestTakeoverWaitsAfterTheDatabaseStarted(t *testing.T) {

@@ -99,7 +99,8 @@ const finalDot = "\r\n.\r\n"
 // not left this process.
 func (c *conn) writeDot(before, after []byte) error {
 	n, err := c.Write(slices.Concat(before, []byte(finalDot), after))
-	if c.unsent = n < len(before)+len(finalDot); c.unsent {
+	c.unsent = n < len(before)+len(finalDot)
+	if c.unsent {
 		return err
 	}
 	c.early = []byte(finalDot)

@@ -117,7 +117,8 @@ func (p *pipeline) begin(c *session) []byte {
 		return nil
 	}
 	p.next, p.begun = nil, a
-	a.on, a.envelope = c, c.envelope(a.m)
+	a.on = c
+	a.envelope = c.envelope(a.m)
 	return a.envelope
 }
 

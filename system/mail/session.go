@@ -182,7 +182,8 @@ func (l *loginClient) Next([]byte) ([]byte, error) {
 // send is one mail transaction. Before the dot is written, the server cannot have
 // accepted the email.
 func (c *session) send(ctx, toDot context.Context, m Message, beforeCommit func() error) (string, error) {
-	before, withDot := dotStuff(m.Bytes), []byte(nil)
+	before := dotStuff(m.Bytes)
+	var withDot []byte
 	if c.pipelines() && len(before) <= smallBody {
 		before, withDot = nil, before
 	}

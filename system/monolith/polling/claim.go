@@ -133,7 +133,8 @@ func (l *Loop) answer(ctx context.Context, batch []*request) {
 		switch {
 		case r.accepted != nil:
 			if len(recorded) > 0 {
-				r.outcome, recorded = recorded[0], recorded[1:]
+				r.outcome = recorded[0]
+				recorded = recorded[1:]
 			}
 		case i >= 0:
 			r.claim = won[i]

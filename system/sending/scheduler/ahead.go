@@ -89,7 +89,8 @@ func (c *Connection) recallFollower(reason Reason) {
 
 // judgeFollowers decides from a holder's reply whether emails may go on following each other.
 func (a *attempt) judgeFollowers(reply Reply) {
-	c, u := a.connection, a.upstream
+	c := a.connection
+	u := a.upstream
 	u.watchFollower(a)
 	c.isQuick = reply.Result == Accepted && reply.ServerTime < quickWithin
 	// The follower's envelope leaves with the dot. Until then, a fault of the holder's own does not concern it.
@@ -110,7 +111,8 @@ func (a *attempt) judgeFollowers(reply Reply) {
 // passConnection makes the follower, if there is one, the holder. A recalled follower keeps the connection too, until its
 // claim has ended, because it may have left an envelope there.
 func (a *attempt) passConnection() {
-	c, u := a.connection, a.upstream
+	c := a.connection
+	u := a.upstream
 	f := c.follower
 	if f == nil {
 		return
@@ -129,7 +131,8 @@ func (a *attempt) passConnection() {
 
 // releaseConnection ends an attempt's part in its connection.
 func (a *attempt) releaseConnection() {
-	c, u := a.connection, a.upstream
+	c := a.connection
+	u := a.upstream
 	if !a.isExtra { // a holder with a follower has had no reply, so its handler has failed
 		c.recallFollower(HolderFailed)
 		a.passConnection()

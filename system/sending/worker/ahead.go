@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"mailproof/system/delivery"
 	"mailproof/system/mail"
 	"mailproof/system/sending/scheduler"
 )
@@ -28,12 +29,21 @@ func (w *Worker) transmitInTurn(c *claimed, lease held) result {
 			defer func() { _ = c.sender.Close() }() // it cannot fail
 		}
 		if reason := w.awaitTurn(c); reason != "" {
-			return backToLane(reason)
+			return recalled(c.row, reason)
 		}
 	}
 	res := w.transmit(c, m, lease)
 	w.reportReply(c, &res)
 	return res
+}
+
+// recalled is the result of an email that has not begun. After a stop no lane keeps its place, so its row does.
+func recalled(row delivery.Row, reason scheduler.Reason) result {
+	r := backToLane(reason)
+	if reason == scheduler.LaneStopped {
+		r.refusal.RetryAfter = -max(ageAt(row, row.ChangedAt), atOnce)
+	}
+	return r
 }
 
 // awaitTurn returns why the email is recalled, or "".

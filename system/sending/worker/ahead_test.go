@@ -27,10 +27,11 @@ func TestAnEmailThatIsClaimedAheadGivesItsClaimBackWithoutACost(t *testing.T) {
 		interrupt func(*Worker)
 		reason    scheduler.Reason
 		recalls   int
+		dueAfter  time.Duration
 	}{
-		"behind a slow reply": {func(*Worker) {}, scheduler.HolderSlow, 1},
-		"at a stop":           {func(w *Worker) { w.Stop() }, scheduler.LaneStopped, campaignWorkers},
-		"at a suspension":     {func(w *Worker) { w.SetSuspended(true) }, scheduler.LanePaused, campaignWorkers},
+		"behind a slow reply": {func(*Worker) {}, scheduler.HolderSlow, 1, atOnce},
+		"at a stop":           {func(w *Worker) { w.Stop() }, scheduler.LaneStopped, campaignWorkers, -time.Hour},
+		"at a suspension":     {func(w *Worker) { w.SetSuspended(true) }, scheduler.LanePaused, campaignWorkers, atOnce},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -40,13 +41,16 @@ func TestAnEmailThatIsClaimedAheadGivesItsClaimBackWithoutACost(t *testing.T) {
 					}
 					return 100 * time.Millisecond
 				})
+				for _, row := range c.rows {
+					row.ChangedAt = row.CreatedAt.Add(time.Hour)
+				}
 				time.AfterFunc(1050*time.Millisecond, func() { test.interrupt(c.chunks.w) })
 				c.chunks.Handle(t.Context(), chunkOf(t, c.ids, func() {}))
 				require.Zero(t, c.sending)
 				require.Len(t, c.givenBack, test.recalls)
 				for _, why := range c.givenBack {
 					require.True(t, why.Free)
-					require.Equal(t, atOnce, why.RetryAfter)
+					require.Equal(t, test.dueAfter, why.RetryAfter)
 					require.Contains(t, why.Err, test.reason)
 				}
 				require.Len(t, c.unsent(), 100-len(c.copies))

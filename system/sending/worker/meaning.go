@@ -132,7 +132,7 @@ func classify(id string, err error) result {
 		return resultOf(undecided, fmt.Errorf("unclassified: %w", err))
 	}
 	r := resultOf(kindOf(err, f), err)
-	r.refusal.RetryAfter = f.RetryAfter
+	r.refusal.RetryAfter = max(f.RetryAfter, 0)
 	return r
 }
 

@@ -206,6 +206,7 @@ func (w *world) record(id uuid.UUID, r delivery.Refusal, move transition) (out d
 	if ok && e.row.Status == rowmodel.Failed {
 		out.Wait = cmp.Or(r.RetryAfter, w.configured.retryDelay(int(e.row.Attempts)))
 		e.due = w.now() + out.Wait
+		out.Wait = max(out.Wait, 0)
 		e.delayCounts = row.Attempts != claimed.Attempts || row.Unresolved == claimed.Unresolved
 		if !e.delayCounts {
 			e.uncounted += out.Wait
