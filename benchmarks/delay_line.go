@@ -53,11 +53,11 @@ func passDelayed(client, server net.Conn, delay time.Duration) {
 	var both sync.WaitGroup
 	defer both.Wait()
 	both.Go(func() {
-		defer client.Close()
+		defer func() { _ = client.Close() }()
 		_, _ = io.Copy(client, struct{ io.Reader }{server}) // without splice, which costs more for short replies
 	})
 	both.Go(func() {
-		defer server.Close()
+		defer func() { _ = server.Close() }()
 		for p := range pieces {
 			time.Sleep(time.Until(p.due))
 			_, _ = server.Write(p.data) // the reader of the replies sees the failure too

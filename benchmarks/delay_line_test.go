@@ -16,7 +16,7 @@ func TestWritesThatOverlapTakeOneRoundTrip(t *testing.T) {
 		const delay = 10 * time.Millisecond
 		client, near := net.Pipe()
 		far, server := net.Pipe()
-		defer client.Close()
+		defer func() { _ = client.Close() }()
 		go passDelayed(near, far, delay)
 		go func() { _, _ = io.Copy(server, server) }()
 

@@ -14,7 +14,7 @@ func inPIDNamespace(path string, start func() (pid int, err error)) (pid int, er
 	if err != nil {
 		return 0, err
 	}
-	defer namespace.Close()
+	defer func() { _ = namespace.Close() }()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
