@@ -128,7 +128,7 @@ func pauseUntilResent(ctx context.Context, env *runner.Env, target crashable) (k
 	return nil, ctx.Err()
 }
 
-// checkTakenRowGetsNoDot needs a resumed worker that got as far as the content, or the run has not tested the rule.
+// checkTakenRowGetsNoDot needs a resumed worker that got as far as its 354, or the run has not tested the rule.
 func checkTakenRowGetsNoDot(c *checking) {
 	hasStoppedBeforeDot := false
 	for _, f := range c.Faults {
@@ -146,8 +146,9 @@ func checkTakenRowGetsNoDot(c *checking) {
 			if copies := len(m.Copies()); copies != 1 {
 				c.wrongCopies(key, copies == 0, fmt.Sprintf("%d copies were stored; its worker was resumed after the log reader had taken its row", copies))
 			}
-			endsInContent := func(a *evidence.Attempt) bool { return a.Stage == "body" && a.DotAt == 0 }
-			if slices.ContainsFunc(m.Attempts, endsInContent) {
+			// A small body waits for the same check as its dot.
+			endsBeforeDot := func(a *evidence.Attempt) bool { return (a.Stage == "data" || a.Stage == "body") && a.DotAt == 0 }
+			if slices.ContainsFunc(m.Attempts, endsBeforeDot) {
 				hasStoppedBeforeDot = true
 			}
 		}

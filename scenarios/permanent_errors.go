@@ -160,6 +160,9 @@ func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
 	waited := false
 	for i := range m.Transitions {
 		tr := &m.Transitions[i]
+		if tr.Recalled {
+			continue
+		}
 		claimed += btoi(tr.To == "SENDING" && tr.From != "SENDING")
 		waited = waited || tr.To == "FAILED"
 	}
@@ -184,7 +187,7 @@ func untilDeadLetter(m *verify.Mail) (float64, bool) {
 	var over, deadLetter int64
 	for i := range m.Transitions {
 		tr := &m.Transitions[i]
-		if over == 0 && tr.To == "SENDING" {
+		if over == 0 && tr.To == "SENDING" && !tr.Recalled {
 			over = tr.At
 		}
 		if deadLetter == 0 && tr.To == "DEAD" && tr.New["dlq_published_at"] != "" {
@@ -211,7 +214,8 @@ func checkRetryQueues(c *checking) {
 	for _, key := range c.Keys {
 		m := c.Mails[key]
 		for i := range m.Transitions {
-			due += btoi(m.Transitions[i].To == "FAILED" && m.Transitions[i].From == "SENDING")
+			tr := &m.Transitions[i]
+			due += btoi(tr.To == "FAILED" && tr.From == "SENDING" && !tr.Recalled)
 		}
 	}
 	c.measure("messages through the retry queues", published, "", fmt.Sprintf("for %d refusals that ask for one", due))

@@ -56,8 +56,8 @@ func spreadOverDomains(p *runner.Plan, _ *rand.Rand) {
 
 func checkExactAttempts(c *checking) {
 	attempts := map[string]int{}
-	for _, a := range c.Attempts {
-		attempts[a.Key]++
+	for key, m := range c.Mails {
+		attempts[key] = len(m.Attempts)
 	}
 	confirmed := map[string]bool{}
 	for _, op := range c.Ops {

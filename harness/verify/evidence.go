@@ -68,6 +68,8 @@ type Transition struct {
 	ID       string
 	From, To string // status before and after; "" where there was no row
 	Before   map[string]string
+	// Recalled is set on a claim that was made ahead and given back for a cause, and on its end. It was no attempt.
+	Recalled bool
 	claim    bool // To is SENDING under a new token
 }
 
@@ -103,6 +105,7 @@ func NewEvidence(h *evidence.History, columns Columns) *Evidence {
 			e.markForcedStops(drain)
 		}
 		dropAbandonedEnvelopes(e)
+		markRecalls(e)
 	}
 	return e
 }

@@ -19,7 +19,7 @@ func recallCause(e *Evidence, c claim) string {
 	from := e.requested(c) - askedBefore // the place ahead is given before the claim is asked for
 	for i := range e.Attempts {
 		a := &e.Attempts[i]
-		if a.From <= c.end && a.To >= from && holdsUpFollower(a) && c.mail.sameChannel(a) && !slices.Contains(c.mail.Attempts, a) {
+		if a.From <= c.end && a.To >= from && holdsUpFollower(e, a) && c.mail.sameChannel(a) && !slices.Contains(c.mail.Attempts, a) {
 			return fmt.Sprintf("attempt %d was slow or failed (%s), so an email that was claimed ahead was recalled", a.ID, replyOf(a))
 		}
 	}
@@ -36,6 +36,17 @@ func recallCause(e *Evidence, c claim) string {
 		return fmt.Sprintf("%s may have paused the lane, so an email that was claimed ahead was recalled", f.Name)
 	}
 	return ""
+}
+
+func markRecalls(e *Evidence) {
+	e.mails(func(m *Mail) {
+		for _, c := range e.claims(m) {
+			if !slices.ContainsFunc(c.attempts, refused) && recallCause(e, c) != "" {
+				c.Recalled = true
+				c.settled.Recalled = true
+			}
+		}
+	})
 }
 
 // isUncounted reports a claim whose end has taken its attempt back.
@@ -56,11 +67,16 @@ func isPutOff(e *Evidence, c claim) bool {
 
 func hasBody(a *evidence.Attempt) bool { return a.DotAt > 0 || a.Stage == "body" }
 
-// holdsUpFollower reports an attempt behind which no email may begin. A bad address is none.
-func holdsUpFollower(a *evidence.Attempt) bool {
+// holdsUpFollower reports an attempt behind which no email may begin. A bad address is none. The sender's second
+// counts from the claim, so it includes a new login, which the attempt does not show.
+func holdsUpFollower(e *Evidence, a *evidence.Attempt) bool {
+	began := a.From
+	if m := e.Mails[a.Key]; m != nil {
+		began = e.leaseStart(m, a)
+	}
 	isBadAddress := a.DotAt == 0 && failedPermanently(a) && !aboutSender(a)
 	hasFailed := (refused(a) && !isBadAddress) || (!answered(a) && (hasBody(a) || madeToFail(a)))
-	return hasFailed || lastsASecond(a.From, a.To)
+	return hasFailed || lastsASecond(began, a.To)
 }
 
 func lastsASecond(from, to int64) bool { return to-from+sameInstant >= slowAttempt }
@@ -131,6 +147,6 @@ func isAbandoned(e *Evidence, m *Mail, a, holder *evidence.Attempt) bool {
 		}
 		// Without a backup, a sender that has read a deferral or a rejection counts the attempt.
 		isUnread := !refused(a) || (counts(a) && !e.hasBackup())
-		return holdsUpFollower(holder) || isUnread
+		return holdsUpFollower(e, holder) || isUnread
 	})
 }

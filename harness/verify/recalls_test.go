@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/verify"
 )
 
 // onlyEnvelope is an attempt whose sender has hung up without a body.
@@ -33,6 +34,7 @@ func TestARecallNeedsItsCauseNoBodyAndNoCountedAttempt(t *testing.T) {
 		excused bool
 	}{
 		"a slow reply":   {func(m *mail) { m.try(lateReply).after(2 * time.Second).sent() }, uncounted, true},
+		"a slow login":   {func(m *mail) { m.after(time.Second).try().sent() }, uncounted, true},
 		"a deferral":     {func(m *mail) { m.try(refuseAfterDot("451 4.3.0 later")).failed() }, uncounted, true},
 		"SIGTERM":        {func(m *mail) { m.try().sent().w.process("notifyd-1", "terminated") }, uncounted, true},
 		"a quick 250":    {func(m *mail) { m.try().sent() }, uncounted, false},
@@ -51,6 +53,8 @@ func TestARecallNeedsItsCauseNoBodyAndNoCountedAttempt(t *testing.T) {
 			follower.after(time.Second).claimed(worker).try().sent()
 			res := w.rest().evaluate()
 			require.Equal(t, c.excused, !slices.Contains(foundBy(res), "failures-have-a-cause"), explain(res))
+			claim := verify.NewEvidence(w.history(), verify.ColumnsOf(w.history())).Mails[follower.key].Transitions[1]
+			require.Equal(t, c.excused, claim.Recalled)
 		})
 	}
 }

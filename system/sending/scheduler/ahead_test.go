@@ -134,8 +134,14 @@ func TestWhatAReplyMeansForTheFollower(t *testing.T) {
 		result               Result
 		afterDot, isRecalled bool
 	}{
-		{Accepted, true, false}, {Permanent, false, false}, {Permanent, true, true}, {Deferred, false, true},
-		{Deferred, true, true}, {Throttled, false, true}, {Lost, true, true}, {Nothing, true, true},
+		{Accepted, true, false},
+		{Permanent, false, false},
+		{Permanent, true, true},
+		{Deferred, false, true},
+		{Deferred, true, true},
+		{Throttled, false, true},
+		{Lost, true, true},
+		{Nothing, true, true},
 	} {
 		w, _ := saturate(t, asItIs)
 		holder, follower := w.firstPair()
