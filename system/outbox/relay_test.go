@@ -916,7 +916,8 @@ func TestStopDrains(t *testing.T) {
 	close(release)
 	require.NoError(t, <-done)
 	require.True(t, e.state(t, id).Published)
-	goleak.VerifyNone(t, before, goleak.IgnoreTopFunction("github.com/twmb/franz-go/pkg/kfake.(*clientConn).read"))
+	const fakeConn = "github.com/twmb/franz-go/pkg/kfake.(*clientConn)" // outlives its client while a request is unanswered
+	goleak.VerifyNone(t, before, goleak.IgnoreTopFunction(fakeConn+".read"), goleak.IgnoreTopFunction(fakeConn+".write"))
 }
 
 func TestMigrateDoesNotWaitForTheRelay(t *testing.T) {

@@ -129,7 +129,8 @@ func TestServe(t *testing.T) {
 	stop()
 	require.NoError(t, <-done)
 	http.DefaultClient.CloseIdleConnections()
-	goleak.VerifyNone(t, before, goleak.IgnoreTopFunction("github.com/twmb/franz-go/pkg/kfake.(*clientConn).read"))
+	const fakeConn = "github.com/twmb/franz-go/pkg/kfake.(*clientConn)" // outlives its client while a request is unanswered
+	goleak.VerifyNone(t, before, goleak.IgnoreTopFunction(fakeConn+".read"), goleak.IgnoreTopFunction(fakeConn+".write"))
 }
 
 var login = kafka.Login{KafkaSASL: "SCRAM-SHA-256", KafkaUser: "bookingd", KafkaPassword: "pass"}

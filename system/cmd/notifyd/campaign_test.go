@@ -182,8 +182,11 @@ func TestScheduledCampaignCostsOneMessagePerEmail(t *testing.T) {
 	p.awaitEmpty(0)
 	_, metrics := n.get("/metrics")
 	delivered := regexp.MustCompile(`notifyd_deliveries_total{lane="marketing",redelivered="false"} (\d+)`).FindStringSubmatch(metrics)
-	again := strings.Count(n.text(), `"error":"postponed: `) // a busy machine makes the mail server slow
-	require.Equal(t, fmt.Sprint(mails+again), delivered[1], "messages that reached a worker")
+	// A busy machine makes the mail server slow. Then a postponed email gets a new message, unless it stays in its lane.
+	log := n.text()
+	postponed := strings.Count(log, `"error":"postponed: `)
+	stayed := len(regexp.MustCompile(`"error":"postponed: .*"wait":"1µs"`).FindAllString(log, -1))
+	require.Equal(t, fmt.Sprint(mails+postponed-stayed), delivered[1], "messages that reached a worker")
 	p.requireOneEach("spring", mails)
 }
 
