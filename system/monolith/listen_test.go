@@ -82,7 +82,8 @@ func TestACommitThatDoesNotNotifyIsFound(t *testing.T) {
 	s.run().awaitListening()
 	s.sendAnother()
 	require.NoError(t, open[1].Rollback(t.Context()))
-	// However long the start has taken, this is no long transaction, whose email only a poll would find.
+	// Only a poll finds an email that was due over 2 s before its commit: see [delivery.Cursor]. The service may have
+	// taken that long to start, so the email becomes due now.
 	_, err := open[0].Exec(t.Context(), `UPDATE notifications SET next_attempt_at = clock_timestamp() WHERE dedupe_key = 'request:silent'`)
 	require.NoError(t, err)
 	s.commit(open[0])

@@ -182,7 +182,8 @@ func TestScheduledCampaignCostsOneMessagePerEmail(t *testing.T) {
 	p.awaitEmpty(0)
 	_, metrics := n.get("/metrics")
 	delivered := regexp.MustCompile(`notifyd_deliveries_total{lane="marketing",redelivered="false"} (\d+)`).FindStringSubmatch(metrics)
-	// A busy machine makes the mail server slow. Then a postponed email gets a new message, unless it stays in its lane.
+	// A busy machine makes the mail server slow, so some emails may be postponed. Those that wait in a retry queue get a
+	// new message. Those that stay in their lane keep their message, and the log shows the shortest wait for them.
 	log := n.text()
 	postponed := strings.Count(log, `"error":"postponed: `)
 	stayed := len(regexp.MustCompile(`"error":"postponed: .*"wait":"1µs"`).FindAllString(log, -1))
