@@ -7,10 +7,11 @@ import (
 	"strings"
 
 	"mailproof/harness/summary"
+	"mailproof/harness/verify"
 )
 
 // shareOfLimit is how much of its limit the p95 has used.
-func shareOfLimit(p summary.TicketP95) float64 {
+func shareOfLimit(p verify.TicketP95) float64 {
 	if p.P95 < 0 {
 		return math.Inf(1)
 	}
@@ -85,7 +86,7 @@ func slowestTicket(s summary.Run) string {
 // leadingP95 returns the variant whose p95 the assertions show, or nil. A p95 that missed its limit comes first, then
 // one that excuses no ticket, then the slowest.
 func leadingP95(s summary.Run) (leading *summary.Scenario) {
-	rank := func(p *summary.TicketP95) []float64 {
+	rank := func(p *verify.TicketP95) []float64 {
 		var missed, ofAll float64
 		if shareOfLimit(*p) >= 1 {
 			missed = 1

@@ -14,8 +14,8 @@ import (
 func TestAssertionsCountMarketingAndHideNoMissedLimit(t *testing.T) {
 	t.Parallel()
 	s := summary.Run{Scenarios: []summary.Scenario{
-		{Name: "untouched", Outcomes: verify.Outcomes{Confirmed: 9, Duplicates: 7}, P95: &summary.TicketP95{Tickets: 9, Only: "that no fault touched", P95: 4000, Limit: 5000}},
-		{Name: "whole", Marketing: verify.Outcomes{Confirmed: 9, Duplicates: 1, Forbidden: 1, CancelledButSent: 3}, P95: &summary.TicketP95{Tickets: 1200, P95: 700, Limit: 5000}},
+		{Name: "untouched", Outcomes: verify.Outcomes{Confirmed: 9, Duplicates: 7}, P95: &verify.TicketP95{Tickets: 9, Only: "that no fault touched", P95: 4000, Limit: 5000}},
+		{Name: "whole", Marketing: verify.Outcomes{Confirmed: 9, Duplicates: 1, Forbidden: 1, CancelledButSent: 3}, P95: &verify.TicketP95{Tickets: 1200, P95: 700, Limit: 5000}},
 	}}
 	require.Equal(t, []Assertion{
 		{"duplicates where none is allowed", "1", "0", false},
@@ -37,7 +37,7 @@ func TestReportsBeginWithTheAssertionsAndListTheSettings(t *testing.T) {
 	h.Attempts = append(h.Attempts, evidence.Attempt{Key: "campaign:a", Stored: true, DotAt: h.End})
 	s := summary.Run{Verdict: verify.Pass, Scenarios: []summary.Scenario{
 		{Name: "kills", Verdict: verify.Pass, Outcomes: verify.Outcomes{Confirmed: 300, Delivered: 300, Duplicates: 201}},
-		{Name: "whole", Verdict: verify.Pass, Marketing: verify.Outcomes{Confirmed: 58_536, Delivered: 2986, Cancelled: 55_550}, P95: &summary.TicketP95{Tickets: 4, P95: 700, Limit: 5000}},
+		{Name: "whole", Verdict: verify.Pass, Marketing: verify.Outcomes{Confirmed: 58_536, Delivered: 2986, Cancelled: 55_550}, P95: &verify.TicketP95{Tickets: 4, P95: 700, Limit: 5000}},
 	}}
 	fromHistory(sample(), &s.Scenarios[0])
 	fromHistory(h, &s.Scenarios[1])
@@ -58,7 +58,7 @@ func TestTheAssertionsShowTheSlowestP95(t *testing.T) {
 	t.Parallel()
 	var s summary.Run
 	for _, p95 := range []float64{700, 900, 800} {
-		s.Scenarios = append(s.Scenarios, summary.Scenario{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &summary.TicketP95{Tickets: 9, P95: p95, Limit: 5000}})
+		s.Scenarios = append(s.Scenarios, summary.Scenario{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &verify.TicketP95{Tickets: 9, P95: p95, Limit: 5000}})
 	}
 	require.Equal(t, "900 ms", Assertions(s)[3].Value)
 }
@@ -66,13 +66,13 @@ func TestTheAssertionsShowTheSlowestP95(t *testing.T) {
 func TestTheSlowestTimedTicketIsAFigureAndNoAssertion(t *testing.T) {
 	for slowest, want := range map[float64]string{61_000: "took " + milliseconds(61_000), -1: "never arrived"} {
 		s := summary.Run{Scenarios: []summary.Scenario{
-			{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &summary.TicketP95{Tickets: 9, P95: 700, Limit: 5000, Slowest: slowest}},
-			{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &summary.TicketP95{Tickets: 9, P95: 900, Limit: 5000, Slowest: 4000}},
+			{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &verify.TicketP95{Tickets: 9, P95: 700, Limit: 5000, Slowest: slowest}},
+			{Outcomes: verify.Outcomes{Confirmed: 9}, P95: &verify.TicketP95{Tickets: 9, P95: 900, Limit: 5000, Slowest: 4000}},
 		}}
 		require.Contains(t, Conclusion(s), "The slowest timed ticket "+want+".")
 		for _, a := range Assertions(s) {
 			require.True(t, a.Met, a.Name)
 		}
 	}
-	require.Empty(t, slowestTicket(summary.Run{Scenarios: []summary.Scenario{{P95: &summary.TicketP95{Tickets: 9, P95: 700, Limit: 5000}}}}), "a summary of an earlier release")
+	require.Empty(t, slowestTicket(summary.Run{Scenarios: []summary.Scenario{{P95: &verify.TicketP95{Tickets: 9, P95: 700, Limit: 5000}}}}), "a summary of an earlier release")
 }

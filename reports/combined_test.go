@@ -16,9 +16,9 @@ func chaosRun() summary.Run {
 			Name: "whole-flood", Policy: "default-policies", Title: "a campaign is sent through faults", Verdict: verify.Pass, Kills: 4, Overtaken: 30,
 			Outcomes:   verify.Outcomes{Confirmed: 945, Delivered: 870, Cancelled: 75, LostReplies: 8},
 			Marketing:  verify.Outcomes{Confirmed: 50_000, Delivered: 50_000, LostReplies: 200},
-			PostfixLog: &summary.PostfixLog{Required: 50_856, ExactlyOnce: 50_856},
-			P95:        &summary.TicketP95{Tickets: 426, P95: 60, Limit: 5000, Slowest: 4300},
-			Measured:   []summary.Measurement{{Name: "waited at the first ticket", Value: 43_751}},
+			PostfixLog: &verify.PostfixLog{Required: 50_856, ExactlyOnce: 50_856},
+			P95:        &verify.TicketP95{Tickets: 426, P95: 60, Limit: 5000, Slowest: 4300},
+			Measured:   []verify.Measurement{{Name: "waited at the first ticket", Value: 43_751}},
 		},
 		{Name: "lost-reply", Title: "replies are lost", Verdict: verify.Pass, Kills: 57, Outcomes: verify.Outcomes{Confirmed: 330, Delivered: 330, Duplicates: 173}},
 		{Name: "rejects", Title: "emails are rejected", Verdict: verify.Pass, Outcomes: verify.Outcomes{Confirmed: 605, Alerted: 605}},
@@ -48,7 +48,7 @@ func TestTheConclusionPromisesNothingThatTheRunHasNotShown(t *testing.T) {
 		}},
 		"no check demanded one copy": {says: "50,870 delivered", never: "exactly once", change: func(s *summary.Run) { s.Scenarios[0].PostfixLog = nil }},
 		"another variant fails":      {says: "1 failed", never: "policy allows", change: func(s *summary.Run) { s.Scenarios[1].Verdict = verify.Fail }},
-		"another has a reader":       {says: "policy allows", never: "without the log reader", change: func(s *summary.Run) { s.Scenarios[1].PostfixLog = &summary.PostfixLog{} }},
+		"another has a reader":       {says: "policy allows", never: "without the log reader", change: func(s *summary.Run) { s.Scenarios[1].PostfixLog = &verify.PostfixLog{} }},
 		"two of its variants ran":    {says: "3 variants passed", never: "combined", change: func(s *summary.Run) { s.Scenarios[1].Name = "whole-flood" }},
 	} {
 		s := chaosRun()

@@ -82,7 +82,7 @@ func TestEachLatencySaysWhetherProcessesWereKilled(t *testing.T) {
 		latency := verify.Latency{N: 4, P95: 45}
 		s := summary.Run{Scenarios: []summary.Scenario{{
 			Outcomes: verify.Outcomes{Confirmed: 4, Delivered: 4, Latency: latency}, Flood: &summary.Flood{Tickets: latency},
-			Measured: []summary.Measurement{{Name: "p95", Value: 7, Unit: "ms"}},
+			Measured: []verify.Measurement{{Name: "p95", Value: 7, Unit: "ms"}},
 		}}}
 		fromHistory(h, &s.Scenarios[0])
 		var table strings.Builder
@@ -104,7 +104,7 @@ func TestTicketsWithALimitHaveOneP95InEveryReport(t *testing.T) {
 	for p95, shown := range map[float64]string{430: "430 ms", 6200: "6.2 s", -1: "∞"} {
 		ofDelivered := verify.Latency{N: 821, P95: 245}
 		s := summary.Run{Scenarios: []summary.Scenario{{
-			Name: "whole-flood", Verdict: verify.Pass, P95: &summary.TicketP95{Tickets: 414, P95: p95, Limit: 5000},
+			Name: "whole-flood", Verdict: verify.Pass, P95: &verify.TicketP95{Tickets: 414, P95: p95, Limit: 5000},
 			Outcomes: verify.Outcomes{Confirmed: 821, Delivered: 821, Latency: ofDelivered},
 			Flood:    &summary.Flood{Waiting: 50_000, Tickets: ofDelivered},
 		}}}
@@ -137,7 +137,7 @@ func TestPageOpensWithItsConclusionAndAChart(t *testing.T) {
 func TestOnlyTheJSONKeepsFormerWords(t *testing.T) {
 	t.Parallel()
 	s := red()
-	s.Scenarios[0].Measured = []summary.Measurement{{Name: "arrivals not made"}}
+	s.Scenarios[0].Measured = []verify.Measurement{{Name: "arrivals not made"}}
 	dir := write(t, s)
 	require.Regexp(t, "(?s)installed.*arrivals not made", read(t, dir, "summary.json"))
 	for _, name := range []string{"summary.md", "index.html"} {

@@ -35,7 +35,7 @@ func red() summary.Run {
 		},
 		Counts:     verify.Counts{Confirmed: 550, Delivered: 540, Duplicates: 1, Unknown: 10},
 		Latency:    verify.Latency{N: 550, P50: 41.2, P95: -1, P99: -1, Max: -1},
-		Measured:   []summary.Measurement{{Name: "notifyd CPU", Value: 12.345, Unit: "%", Note: "of one core"}},
+		Measured:   []verify.Measurement{{Name: "notifyd CPU", Value: 12.345, Unit: "%", Note: "of one core"}},
 		Command:    "mailproof chaos --scenario kill-mid-send/at-most-once --seed 7",
 		Invariants: []verify.Checked{{Name: "duplicates-explained", Statement: "one copy", Looked: 550, Findings: 1}},
 		Queues:     []evidence.QueueState{{Name: "q.notify.ticket", Type: "quorum", Members: 3}},

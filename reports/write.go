@@ -225,7 +225,7 @@ func faultOutcome(f summary.FaultResult) string {
 	return string(f.Outcome)
 }
 
-func measurementName(m summary.Measurement) string {
+func measurementName(m verify.Measurement) string {
 	switch m.Name {
 	case "arrivals not made":
 		return "skipped customers"
@@ -235,7 +235,7 @@ func measurementName(m summary.Measurement) string {
 	return m.Name
 }
 
-func measured(sc summary.Scenario, m summary.Measurement) string {
+func measured(sc summary.Scenario, m verify.Measurement) string {
 	text := fmt.Sprintf("%.4g", m.Value)
 	if m.Value >= 1000 { // that format would round a count, and give it an exponent
 		text = number(int(math.Round(m.Value)))

@@ -189,16 +189,16 @@ type backlog struct {
 	all                int // tickets, delivered or not
 }
 
-// backlog returns what waited when RabbitMQ was available again; ok is false in a run
+// backlogAfterOutage returns what waited when RabbitMQ was available again; ok is false in a run
 // without the outage.
-func (c *checking) backlog() (b backlog, ok bool) {
-	i := slices.IndexFunc(c.Faults, func(f evidence.Fault) bool {
+func backlogAfterOutage(e *verify.Evidence) (b backlog, ok bool) {
+	i := slices.IndexFunc(e.Faults, func(f evidence.Fault) bool {
 		return f.Name == faultMajority && f.Outcome == evidence.Installed && f.Witness != ""
 	})
 	if i < 0 {
 		return b, false
 	}
-	return backlogOf(c.Evidence, c.Faults[i]), true
+	return backlogOf(e, e.Faults[i]), true
 }
 
 // backlogOf returns what waited when RabbitMQ was available again. That is at the fault's end, or seconds
@@ -274,16 +274,22 @@ func askedBy(m *verify.Mail, by int64) bool {
 	})
 }
 
-func checkPiledUp(c *checking) {
-	b, ok := c.backlog()
+var piledUpCheck = verify.Check{
+	Name:      "outage-backlog",
+	Statement: fmt.Sprintf("When the broker is available again, at least %d tickets and as many marketing emails wait, and the mail API returns 429 to tickets.", minBacklog),
+	Run:       checkPiledUp,
+}
+
+func checkPiledUp(e *verify.Evidence, r *verify.Report) {
+	b, ok := backlogAfterOutage(e)
 	if !ok {
 		return
 	}
-	c.looked(b.all + len(b.marketing))
+	r.Looked(b.all + len(b.marketing))
 	var throttled [2]int // of tickets, of marketing
 	accepted := 0
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		for _, a := range m.Attempts {
 			switch {
 			case a.Stored:
@@ -295,76 +301,88 @@ func checkPiledUp(c *checking) {
 			}
 		}
 	}
-	c.measure("tickets that waited when the broker was available again", float64(b.all), "", "")
-	c.measure("marketing emails that waited with them", float64(len(b.marketing)), "", "")
-	c.measure("attempts of tickets answered 429", float64(throttled[0]), "", "")
-	c.measure("attempts of marketing emails answered 429", float64(throttled[1]), "", "")
-	c.measure("429 per email accepted", float64(throttled[0]+throttled[1])/float64(max(accepted, 1)), "", "")
+	r.Measure("tickets that waited when the broker was available again", float64(b.all), "", "")
+	r.Measure("marketing emails that waited with them", float64(len(b.marketing)), "", "")
+	r.Measure("attempts of tickets answered 429", float64(throttled[0]), "", "")
+	r.Measure("attempts of marketing emails answered 429", float64(throttled[1]), "", "")
+	r.Measure("429 per email accepted", float64(throttled[0]+throttled[1])/float64(max(accepted, 1)), "", "")
 	switch {
 	case b.all < minBacklog || len(b.marketing) < minBacklog:
-		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets and %d marketing emails waited when the broker was available again, the minimum is %d", b.all, len(b.marketing), minBacklog))
+		r.Find(verify.Invalid, "", "%d tickets and %d marketing emails waited when the broker was available again, the minimum is %d", b.all, len(b.marketing), minBacklog)
 	case throttled[0] == 0:
-		c.find(verify.Invalid, "", "no attempt of a ticket got 429")
+		r.Find(verify.Invalid, "", "no attempt of a ticket got 429")
 	}
 }
 
+var urgentFirstCheck = verify.Check{
+	Name:      "urgent-first",
+	Statement: "When the last ticket of the backlog is delivered, more than half of the marketing that waited with it still waits (OB-11, CASE-2).",
+	Run:       checkUrgentFirst,
+}
+
 // checkUrgentFirst checks that the backlog's tickets are delivered before half of its marketing emails.
-func checkUrgentFirst(c *checking) {
-	b, ok := c.backlog()
+func checkUrgentFirst(e *verify.Evidence, r *verify.Report) {
+	b, ok := backlogAfterOutage(e)
 	if !ok {
 		return
 	}
-	c.looked(len(b.tickets))
+	r.Looked(len(b.tickets))
 	if len(b.tickets) == 0 || len(b.marketing) == 0 {
 		return
 	}
 	last, middle := b.tickets[len(b.tickets)-1], b.tickets[len(b.tickets)/2]
 	before := func(t int64) int { n, _ := slices.BinarySearch(b.marketing, t); return n }
 	share := func(t int64) float64 { return 100 * float64(before(t)) / float64(len(b.marketing)) }
-	c.measure("tickets of the backlog delivered after", time.Duration(last-b.resumed).Seconds(), "s", "from the broker's return")
+	r.Measure("tickets of the backlog delivered after", time.Duration(last-b.resumed).Seconds(), "s", "from the broker's return")
 	if end := b.marketing[len(b.marketing)-1]; end < math.MaxInt64 {
-		c.measure("marketing of the backlog delivered after", time.Duration(end-b.resumed).Seconds(), "s", fmt.Sprintf("the bucket allows %d/s", drainRate))
+		r.Measure("marketing of the backlog delivered after", time.Duration(end-b.resumed).Seconds(), "s", fmt.Sprintf("the bucket allows %d/s", drainRate))
 	}
-	c.measure("marketing ahead of the last ticket", share(last), "%", "of the marketing that waited with it")
-	c.measure("marketing ahead of the middle ticket", share(middle), "%", "")
+	r.Measure("marketing ahead of the last ticket", share(last), "%", "of the marketing that waited with it")
+	r.Measure("marketing ahead of the middle ticket", share(middle), "%", "")
 	if ahead := before(last); 2*ahead >= len(b.marketing) {
 		// Marketing has a rate: it gets ahead of tickets that the machine delivers slowly.
-		c.missed(b.resumed, last, fmt.Sprintf("%d of %d marketing emails of the backlog were delivered before the last of %d tickets, %d before the middle one",
-			ahead, len(b.marketing), len(b.tickets), before(middle)))
+		r.Missed(b.resumed, last, "", "%d of %d marketing emails of the backlog were delivered before the last of %d tickets, %d before the middle one",
+			ahead, len(b.marketing), len(b.tickets), before(middle))
 	}
 }
 
-func checkExpiredNotSent(c *checking) {
-	b, ok := c.backlog()
+var expiredNotSentCheck = verify.Check{
+	Name:      "expired-not-sent",
+	Statement: "Marketing that expired before the broker was available again ends EXPIRED and is not sent (CASE-2).",
+	Run:       checkExpiredNotSent,
+}
+
+func checkExpiredNotSent(e *verify.Evidence, r *verify.Report) {
+	b, ok := backlogAfterOutage(e)
 	if !ok {
 		return
 	}
 	var asked *evidence.Op
-	for i := range c.Ops {
-		if o := &c.Ops[i]; o.Name == "campaign" && o.Campaign != nil && o.Campaign.ID == staleCampaign {
+	for i := range e.Ops {
+		if o := &e.Ops[i]; o.Name == "campaign" && o.Campaign != nil && o.Campaign.ID == staleCampaign {
 			asked = o
 		}
 	}
-	c.looked(staleMails)
+	r.Looked(staleMails)
 	switch {
 	case asked == nil || asked.Outcome != evidence.OpOK:
-		c.find(verify.Invalid, "", "the campaign of the outage was never acknowledged")
+		r.Find(verify.Invalid, "", "the campaign of the outage was never acknowledged")
 		return
-	case c.Monotonic(asked.Campaign.ExpiresAt) >= b.resumed:
-		c.find(verify.Invalid, "", "the broker was back before the campaign expired")
+	case e.Monotonic(asked.Campaign.ExpiresAt) >= b.resumed:
+		r.Find(verify.Invalid, "", "the broker was back before the campaign expired")
 		return
 	}
 	laid := 0
 	for _, key := range asked.Campaign.Keys {
-		switch m := c.Mails[key]; {
+		switch m := e.Mails[key]; {
 		case m.Delivered():
 			// A slow harness sees the broker's return late.
-			c.slowed(evidence.Span{From: asked.Call, To: b.resumed}, key, "it was delivered, and it had expired before the broker was available again")
+			r.Slowed(evidence.Span{From: asked.Call, To: b.resumed}, key, "it was delivered, and it had expired before the broker was available again")
 		case m.State() != "expired":
-			c.behindOrSlowed(runner.IsUnfinished(m.State()), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
+			behindOrSlowed(e, r, runner.IsUnfinished(m.State()), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
 		default:
 			laid++
 		}
 	}
-	c.measure("expired marketing emails not sent", float64(laid), "", fmt.Sprintf("of %d", len(asked.Campaign.Keys)))
+	r.Measure("expired marketing emails not sent", float64(laid), "", fmt.Sprintf("of %d", len(asked.Campaign.Keys)))
 }

@@ -183,58 +183,70 @@ const (
 	everyReader = "every-reader-once"
 )
 
-func checkEveryReader(c *checking) {
+var everyReaderCheck = verify.Check{
+	Name:      everyReader,
+	Statement: "Each recipient of the campaign has one row, even if listed twice or in another spelling. The email is SENT, or DEAD because the recipient does not exist, or UNKNOWN because its worker was killed.",
+	Run:       checkEveryReader,
+}
+
+func checkEveryReader(e *verify.Evidence, r *verify.Report) {
 	mails := 0
-	for _, key := range c.Keys {
-		mails += btoi(c.Mails[key].Campaign != "")
+	for _, key := range e.Keys {
+		mails += btoi(e.Mails[key].Campaign != "")
 	}
-	c.looked(mails)
+	r.Looked(mails)
 	if mails != campaignReaders {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d recipients were asked for, not %d", mails, campaignReaders))
+		r.Find(verify.Invalid, "", "%d recipients were asked for, not %d", mails, campaignReaders)
 	}
 	ends := map[string]int{}
-	for _, key := range c.Keys {
-		if m := c.Mails[key]; m.Campaign != "" {
+	for _, key := range e.Keys {
+		if m := e.Mails[key]; m.Campaign != "" {
 			ends[m.State()]++
-			checkReader(c, m)
+			checkReader(e, r, m)
 		}
 	}
 	for _, state := range []string{"sent", "dead", "unknown"} {
-		c.measure("readers "+state, float64(ends[state]), "", "")
+		r.Measure("readers "+state, float64(ends[state]), "", "")
 	}
 }
 
-func checkReader(c *checking, m *verify.Mail) {
+func checkReader(e *verify.Evidence, r *verify.Report, m *verify.Mail) {
 	if len(m.Rows) == 0 && !m.Confirmed() {
-		c.find(verify.Invalid, m.Key, "it has no row, and its campaign was never acknowledged")
+		r.Find(verify.Invalid, m.Key, "it has no row, and its campaign was never acknowledged")
 		return
 	}
 	if len(m.Rows) != 1 {
-		c.breach(m.Key, fmt.Sprintf("it has %d rows", len(m.Rows)))
+		r.Breach(m.Key, "it has %d rows", len(m.Rows))
 		return
 	}
 	gone := strings.HasPrefix(strings.ToLower(recipientOf(m)), "gone")
 	switch state := m.State(); {
 	case gone && state == "sent", !gone && state == "dead":
-		c.slowed(c.Lifetime(m.Key), m.Key, fmt.Sprintf("its recipient is %s, and its state is %s", recipientOf(m), state))
+		r.Slowed(e.Lifetime(m.Key), m.Key, "its recipient is %s, and its state is %s", recipientOf(m), state)
 	case state != "sent" && state != "dead" && state != "unknown":
-		c.behindOrSlowed(runner.IsUnfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
+		behindOrSlowed(e, r, runner.IsUnfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
 	}
 }
 
-func checkCutOff(c *checking) {
+var cutOffCheck = verify.Check{
+	Name:      "calls-are-cut-off",
+	Statement: "notifyd is killed while calls for the campaign are open.",
+	Run:       checkCutOff,
+}
+
+func checkCutOff(e *verify.Evidence, r *verify.Report) {
 	calls, cut := 0, 0
-	for i := range c.Ops {
-		if o := &c.Ops[i]; o.Name == "campaign" {
+	for i := range e.Ops {
+		if o := &e.Ops[i]; o.Name == "campaign" {
 			calls++
-			cut += btoi(slices.ContainsFunc(c.Processes, func(p evidence.Process) bool {
+			cut += btoi(slices.ContainsFunc(e.Processes, func(p evidence.Process) bool {
 				return p.Event == "killed" && p.At >= o.Call && p.At <= o.Return
 			}))
 		}
 	}
-	c.looked(calls)
-	c.measure("calls for the campaign", float64(calls), "", fmt.Sprintf("%d of them cut off by a kill", cut))
+	r.Looked(calls)
+	r.Measure("calls for the campaign", float64(calls), "", fmt.Sprintf("%d of them cut off by a kill", cut))
 	if cut == 0 {
-		c.find(verify.Invalid, "", fmt.Sprintf("none of %d calls was open when notifyd was killed", calls))
+		r.Find(verify.Invalid, "", "none of %d calls was open when notifyd was killed", calls)
 	}
 }

@@ -53,36 +53,42 @@ func cancelInOutage() runner.Scenario {
 	return s
 }
 
-func checkCancellationsComeFirst(c *checking) {
-	for _, f := range injectedFaults(c.History) {
+var cancellationsComeFirstCheck = verify.Check{
+	Name:      cancellationsComeFirst,
+	Statement: "A booking that is cancelled while no instance can read events gets none of the emails that fall due meanwhile.",
+	Run:       checkCancellationsComeFirst,
+}
+
+func checkCancellationsComeFirst(e *verify.Evidence, r *verify.Report) {
+	for _, f := range injectedFaults(e.History) {
 		lastTicket := f.End
-		for _, key := range c.Keys {
-			m := c.Mails[key]
+		for _, key := range e.Keys {
+			m := e.Mails[key]
 			i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return runner.Deed(o.Name) == runner.Cancel && o.Outcome == evidence.OpOK })
 			if i >= 0 {
-				checkIsNotOvertaken(c, f, m, m.Ops[i].Return)
+				checkIsNotOvertaken(r, f, m, m.Ops[i].Return)
 			} else if request := runner.FirstAcknowledged(m); request != nil && request.Name != evidence.OpNotify {
 				lastTicket = max(lastTicket, acceptedAt(m))
 			}
 		}
-		c.measure("longest wait of a ticket", runner.Seconds(lastTicket-f.End), "s", "from the end of the outage to the mail server")
+		r.Measure("longest wait of a ticket", runner.Seconds(lastTicket-f.End), "s", "from the end of the outage to the mail server")
 	}
 }
 
-func checkIsNotOvertaken(c *checking, f evidence.Fault, m *verify.Mail, cancelled int64) {
+func checkIsNotOvertaken(r *verify.Report, f evidence.Fault, m *verify.Mail, cancelled int64) {
 	arrived := acceptedAt(m)
 	if arrived != 0 && arrived < f.Start {
 		return // the ticket of a booking with a reminder
 	}
-	c.looked(1)
+	r.Looked(1)
 	text := fmt.Sprintf("the email was sent %.1f s after its booking was cancelled", runner.Seconds(arrived-cancelled))
 	switch {
 	case arrived == 0:
 	case arrived < cancelled:
-		c.find(verify.Invalid, m.Key, "the booking was not cancelled before its email was sent")
+		r.Find(verify.Invalid, m.Key, "the booking was not cancelled before its email was sent")
 	case arrived > f.End+int64(backlogProgressLimit): // on a busy machine, notifyd may have been right to stop waiting
-		c.missedFor(m.Key, f.End, arrived, text)
+		r.Missed(f.End, arrived, m.Key, "%s", text)
 	default:
-		c.slowed(evidence.Span{From: f.Start, To: arrived}, m.Key, text) // a slow harness records the end of the fault late
+		r.Slowed(evidence.Span{From: f.Start, To: arrived}, m.Key, "%s", text) // a slow harness records the end of the fault late
 	}
 }

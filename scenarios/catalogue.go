@@ -223,4 +223,6 @@ func kept() (all []runner.Scenario) {
 }
 
 // NewEvaluator returns the evaluator for saved runs of the catalogue's scenarios.
-func NewEvaluator() runner.Evaluator { return runner.Evaluator{Scenarios: All(Draw{}), Checks: Checks} }
+func NewEvaluator() runner.Evaluator {
+	return runner.Evaluator{Scenarios: All(Draw{}), Checks: Checks()}
+}

@@ -1,35 +1,50 @@
 package scenarios
 
-import "mailproof/harness/verify"
+import (
+	"mailproof/harness/runner"
+	"mailproof/harness/verify"
+)
 
 const cancelsMeetSends = "cancels-meet-sends"
 
-func checkCancellationsOvertake(c *checking) {
+var cancellationsOvertakeCheck = verify.Check{
+	Name:      runner.CancellationsOvertake,
+	Statement: "At least one cancellation precedes its confirmation on the topic.",
+	Run:       checkCancellationsOvertake,
+}
+
+func checkCancellationsOvertake(e *verify.Evidence, r *verify.Report) {
 	overtaken := 0
-	for _, m := range c.Mails {
+	for _, m := range e.Mails {
 		overtaken += btoi(m.Overtaken() && m.Confirmed())
 	}
-	c.looked(overtaken)
-	c.findings.Overtaken = overtaken
-	c.measure("cancellations that overtook their confirmation", float64(overtaken), "", "")
+	r.Looked(overtaken)
+	r.Figures.Overtaken = overtaken
+	r.Measure("cancellations that overtook their confirmation", float64(overtaken), "", "")
 	if overtaken == 0 {
-		c.find(verify.Invalid, "", "no cancellation overtook its confirmation")
+		r.Find(verify.Invalid, "", "no cancellation overtook its confirmation")
 	}
+}
+
+var cancelsMeetSendsCheck = verify.Check{
+	Name:      cancelsMeetSends,
+	Statement: "Some cancellations come while their email is sent.",
+	Run:       checkCancelsMeetSends,
 }
 
 // checkCancelsMeetSends counts the cancellations that came while their email was sent. Without one, the
 // run says nothing about them.
-func checkCancelsMeetSends(c *checking) {
+func checkCancelsMeetSends(e *verify.Evidence, r *verify.Report) {
 	columns, met := verify.DefaultColumns().Mails, 0
-	for _, ch := range c.Changes {
-		c.looked(1)
+	for _, ch := range e.Changes {
+		r.Looked(1)
 		if ch.Table == columns.Table && ch.New[columns.Status] == "SENDING" && isTrue(ch.New[columns.CancelAsked]) && !isTrue(ch.Old[columns.CancelAsked]) {
 			met++
 		}
 	}
-	c.measure("cancellations that came while their email was sent", float64(met), "", "")
+	r.Measure("cancellations that came while their email was sent", float64(met), "", "")
 	if met == 0 {
-		c.find(verify.Invalid, "", "no cancellation came while its email was sent")
+		r.Find(verify.Invalid, "", "no cancellation came while its email was sent")
 	}
 }
 

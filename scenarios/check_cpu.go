@@ -15,20 +15,20 @@ const maxCPU = 30
 
 // checkCPU holds the mail service to AC8's bound over the faults phase. When the
 // machine misses it without any traffic, the figure says nothing.
-func checkCPU(c *checking, figure string) {
-	used := runner.CPUPercent(c.Final.Usage, runner.MailService)
-	c.looked(measuredProcesses(c.Final.Usage, runner.MailService))
-	c.measure(figure, used, "%", fmt.Sprintf("of one core; acceptance criterion AC8 allows %d %%", maxCPU))
-	idle, ok := measurement(c.findings, runner.IdleCPU)
+func checkCPU(e *verify.Evidence, r *verify.Report, figure string) {
+	used := runner.CPUPercent(e.Final.Usage, runner.MailService)
+	r.Looked(measuredProcesses(e.Final.Usage, runner.MailService))
+	r.Measure(figure, used, "%", fmt.Sprintf("of one core; acceptance criterion AC8 allows %d %%", maxCPU))
+	idle, ok := measurement(r.Figures, runner.IdleCPU)
 	switch {
-	case !ok || !measuredAll(c.History, runner.MailService):
-		c.find(verify.Invalid, "", "the CPU time of "+runner.MailService+" was not measured over the faults phase")
+	case !ok || !measuredAll(e.History, runner.MailService):
+		r.Find(verify.Invalid, "", "%s", "the CPU time of "+runner.MailService+" was not measured over the faults phase")
 	case idle >= maxCPU:
-		c.find(verify.Invalid, "", fmt.Sprintf(
-			"%s used %.1f %% of a core when idle, so this machine cannot decide", runner.MailService, idle))
+		r.Find(verify.Invalid, "",
+			"%s used %.1f %% of a core when idle, so this machine cannot decide", runner.MailService, idle)
 	case used >= maxCPU:
-		from, to, _ := c.Phase("faults")
-		c.missed(from, to, fmt.Sprintf("%s used %.1f %% of a core with the server down, %.1f %% when idle", runner.MailService, used, idle))
+		from, to, _ := e.Phase("faults")
+		r.Missed(from, to, "", "%s used %.1f %% of a core with the server down, %.1f %% when idle", runner.MailService, used, idle)
 	}
 }
 
@@ -57,8 +57,8 @@ func measuredAll(h *evidence.History, prefix string) bool {
 }
 
 // measurement returns what the runner or an earlier check has measured.
-func measurement(found *runner.Findings, name string) (float64, bool) {
-	for _, m := range found.Measured {
+func measurement(figures *verify.Figures, name string) (float64, bool) {
+	for _, m := range figures.Measured {
 		if m.Name == name {
 			return m.Value, true
 		}

@@ -33,60 +33,72 @@ func floodCalls(h *evidence.History) (calls int, first int64) {
 	return calls, first
 }
 
+var floodAcceptedCheck = verify.Check{
+	Name:      "flood-is-accepted",
+	Statement: fmt.Sprintf("More than %d marketing emails are submitted as one campaign, and every one is accepted.", runner.FloodMails),
+	Run:       checkFloodAccepted,
+}
+
 // checkFloodAccepted measures the time from the first call on. checkBacklog finds a
 // campaign that is gone before the tickets are measured.
-func checkFloodAccepted(c *checking) {
-	asked, _ := runner.FloodOps(c.History)
-	c.looked(1)
+func checkFloodAccepted(e *verify.Evidence, r *verify.Report) {
+	asked, _ := runner.FloodOps(e.History)
+	r.Looked(1)
 	if asked == nil {
-		c.find(verify.Invalid, "", "no campaign was acknowledged")
+		r.Find(verify.Invalid, "", "no campaign was acknowledged")
 		return
 	}
-	calls, first := floodCalls(c.History)
+	calls, first := floodCalls(e.History)
 	took := time.Duration(asked.Return - first)
-	c.measure("hand-over of the campaign", took.Seconds(), "s", fmt.Sprintf("%d emails, %d calls; %s is asked of a machine that does nothing else", len(asked.Campaign.Keys), calls, floodAccepted))
+	r.Measure("hand-over of the campaign", took.Seconds(), "s", fmt.Sprintf("%d emails, %d calls; %s is asked of a machine that does nothing else", len(asked.Campaign.Keys), calls, floodAccepted))
 	// A call that is repeated finds what the one before it had brought.
 	switch n, submitted := asked.Campaign.New+asked.Campaign.Known, max(len(asked.Campaign.Keys), runner.FloodMails); {
 	case n != submitted:
-		c.breach("", fmt.Sprintf("%d emails were submitted, and the system says that it accepted %d", submitted, n))
+		r.Breach("", "%d emails were submitted, and the system says that it accepted %d", submitted, n)
 	case took > floodTooLate:
-		c.missed(first, asked.Return, fmt.Sprintf("the hand-over took %s, at most %s are allowed", loadgen.Text(took), floodTooLate))
+		r.Missed(first, asked.Return, "", "the hand-over took %s, at most %s are allowed", loadgen.Text(took), floodTooLate)
 	}
+}
+
+var ticketLatencyCheck = verify.Check{
+	Name:      "ticket-latency",
+	Statement: fmt.Sprintf("While %d marketing emails are submitted and sent, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation to SENT.", runner.FloodMails, runner.TicketP95Limit),
+	Run:       checkTicketLatency,
 }
 
 // checkTicketLatency is AC6: CONFIRMED to SENT. A ticket that is never sent is lost, so
 // a busy machine does not excuse it.
-func checkTicketLatency(c *checking) {
-	asked, _ := runner.FloodOps(c.History)
-	from, _, ok := c.Phase("baseline")
+func checkTicketLatency(e *verify.Evidence, r *verify.Report) {
+	asked, _ := runner.FloodOps(e.History)
+	from, _, ok := e.Phase("baseline")
 	if asked == nil || !ok {
 		return
 	}
-	_, first := floodCalls(c.History)
-	alone := c.ticketLatency(from, first)
-	inFlood := c.ticketLatency(asked.Return, math.MaxInt64)
-	c.assertP95(inFlood.sent, runner.TicketP95Limit, "behind the waiting campaign")
+	_, first := floodCalls(e.History)
+	alone := ticketLatency(e, r, from, first)
+	inFlood := ticketLatency(e, r, asked.Return, math.MaxInt64)
+	assertP95(r, inFlood.sent, runner.TicketP95Limit, "behind the waiting campaign")
 	for _, m := range []struct {
 		when  string
 		of    ticketLatencies
 		least int
 	}{
 		{"alone", alone, floodSamples},
-		{"during the hand-over", c.ticketLatency(first, asked.Return), handOverSamples},
+		{"during the hand-over", ticketLatency(e, r, first, asked.Return), handOverSamples},
 		{"in the flood", inFlood, floodSamples},
 	} {
-		c.looked(m.of.sent.N())
-		c.measureLatency("tickets "+m.when+", to SENT", m.of.sent)
-		c.measureLatency("tickets "+m.when+", to accepted", m.of.accepted)
+		r.Looked(m.of.sent.N())
+		measureLatency(r, "tickets "+m.when+", to SENT", m.of.sent)
+		measureLatency(r, "tickets "+m.when+", to accepted", m.of.accepted)
 		p95 := m.of.sent.Quantile(0.95)
-		text := fmt.Sprintf("the p95 of %d tickets is %s %s, and was %s alone", m.of.sent.N(), loadgen.Text(p95), m.when, loadgen.Text(alone.sent.Quantile(0.95))) + c.withKills()
+		text := fmt.Sprintf("the p95 of %d tickets is %s %s, and was %s alone", m.of.sent.N(), loadgen.Text(p95), m.when, loadgen.Text(alone.sent.Quantile(0.95))) + withKills(e)
 		switch {
 		case m.of.sent.N() < m.least:
-			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least))
+			r.Find(verify.Invalid, "", "%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least)
 		case p95 == loadgen.Never:
-			c.slowed(c.Lifetime(""), "", text)
+			r.Slowed(e.Lifetime(""), "", "%s", text)
 		case p95 >= runner.TicketP95Limit:
-			c.missed(m.of.lateFrom, m.of.lateTo, text)
+			r.Missed(m.of.lateFrom, m.of.lateTo, "", "%s", text)
 		}
 	}
 }
@@ -94,17 +106,23 @@ func checkTicketLatency(c *checking) {
 // depthGap is the longest stretch without a reading of the queue.
 const depthGap = 5 * time.Second
 
+var backlogCheck = verify.Check{
+	Name:      "backlog-present",
+	Statement: fmt.Sprintf("While tickets are measured, at least %d marketing emails wait: in the queue at each reading, and in the rows at each moment.", runner.FloodMails),
+	Run:       checkBacklog,
+}
+
 // checkBacklog wants marketing emails to wait during the whole measurement, by the broker and by the
 // rows. Otherwise the tickets would be alone again.
-func checkBacklog(c *checking) {
-	asked, stopped := runner.FloodOps(c.History)
+func checkBacklog(e *verify.Evidence, r *verify.Report) {
+	asked, stopped := runner.FloodOps(e.History)
 	if asked == nil || stopped == nil {
 		return
 	}
 	from, to := asked.Return, stopped.Call
 	least, readings, gap := math.MaxInt, 0, int64(0)
 	last := from
-	for _, d := range c.Depths {
+	for _, d := range e.Depths {
 		if !strings.HasSuffix(d.Queue, ".marketing") || d.At < from || d.At > to {
 			continue
 		}
@@ -112,36 +130,42 @@ func checkBacklog(c *checking) {
 		least, gap, last = min(least, d.Ready), max(gap, d.At-last), d.At
 	}
 	gap = max(gap, to-last)
-	c.looked(readings)
-	rows := runner.LeastWaiting(c.Evidence, from, to)
+	r.Looked(readings)
+	rows := runner.LeastWaiting(e, from, to)
 	needMessages, needRows := waitedBefore3, 1
-	if n, err := strconv.Atoi(c.Meta.Params[runner.ParamWaiting]); err == nil {
+	if n, err := strconv.Atoi(e.Meta.Params[runner.ParamWaiting]); err == nil {
 		needMessages, needRows = n, n
 	}
 	if readings > 0 {
-		c.measure("marketing queue, shortest", float64(least), "emails", fmt.Sprintf("%d readings", readings))
+		r.Measure("marketing queue, shortest", float64(least), "emails", fmt.Sprintf("%d readings", readings))
 	}
-	c.measure("marketing rows not yet claimed, fewest", float64(rows), "", "")
+	r.Measure("marketing rows not yet claimed, fewest", float64(rows), "", "")
 	switch {
 	case readings == 0 || time.Duration(gap) > depthGap:
-		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue was not read for %s", time.Duration(gap).Round(time.Millisecond)))
+		r.Find(verify.Invalid, "", "the marketing queue was not read for %s", time.Duration(gap).Round(time.Millisecond))
 	case least < needMessages:
-		c.find(verify.Invalid, "", fmt.Sprintf("the marketing queue held the messages of %d emails while tickets were measured, the minimum is %d", least, needMessages))
+		r.Find(verify.Invalid, "", "the marketing queue held the messages of %d emails while tickets were measured, the minimum is %d", least, needMessages)
 	case rows < needRows:
-		c.find(verify.Invalid, "", fmt.Sprintf("only %d marketing emails had not been claimed while tickets were measured, the minimum is %d", rows, needRows))
+		r.Find(verify.Invalid, "", "only %d marketing emails had not been claimed while tickets were measured, the minimum is %d", rows, needRows)
 	}
 }
 
+var marketingRateCheck = verify.Check{
+	Name:      "marketing-rate",
+	Statement: fmt.Sprintf("Alongside the tickets, marketing emails are sent, at no more than the %d a second that their rate limit allows (M6-17).", runner.MarketingRate),
+	Run:       checkMarketingRate,
+}
+
 // checkMarketingRate also measures what became of the campaign.
-func checkMarketingRate(c *checking) {
-	asked, stopped := runner.FloodOps(c.History)
+func checkMarketingRate(e *verify.Evidence, r *verify.Report) {
+	asked, stopped := runner.FloodOps(e.History)
 	if asked == nil || stopped == nil {
 		return
 	}
 	states, late := map[string]int{}, 0
 	beside := 0
 	for _, key := range asked.Campaign.Keys {
-		m := c.Mails[key]
+		m := e.Mails[key]
 		states[m.State()]++
 		for _, a := range m.Attempts {
 			if a.Stored && a.DotAt > stopped.Return {
@@ -152,13 +176,13 @@ func checkMarketingRate(c *checking) {
 			}
 		}
 	}
-	c.measure("marketing emails sent beside the tickets", float64(beside)/(float64(stopped.Call-asked.Return)/1e9), "/s", fmt.Sprintf("the rate limit is %d", runner.MarketingRate))
-	checkPace(c, asked.Return, stopped.Call, beside)
-	c.measure("marketing emails sent", float64(states["sent"]), "", "")
-	c.measure("marketing emails cancelled by the stop", float64(states["cancelled"]), "", "")
-	c.measure("marketing emails being sent at the stop", float64(late), "", "claimed before it, sent after it")
-	if at := lastSettledAt(c.Evidence, stopped.Return); at > 0 {
-		c.measure("rate of these cancellations", float64(states["cancelled"])/(float64(at-stopped.Return)/1e9), "/s", "")
+	r.Measure("marketing emails sent beside the tickets", float64(beside)/(float64(stopped.Call-asked.Return)/1e9), "/s", fmt.Sprintf("the rate limit is %d", runner.MarketingRate))
+	checkPace(r, asked.Return, stopped.Call, beside)
+	r.Measure("marketing emails sent", float64(states["sent"]), "", "")
+	r.Measure("marketing emails cancelled by the stop", float64(states["cancelled"]), "", "")
+	r.Measure("marketing emails being sent at the stop", float64(late), "", "claimed before it, sent after it")
+	if at := lastSettledAt(e, stopped.Return); at > 0 {
+		r.Measure("rate of these cancellations", float64(states["cancelled"])/(float64(at-stopped.Return)/1e9), "/s", "")
 	}
 }
 
@@ -167,18 +191,18 @@ const paceUnder = 0.3
 
 // checkPace wants marketing to be sent beside the tickets, within its rate limit (M6-17). A lane that
 // hardly sends does not compete with the tickets.
-func checkPace(c *checking, from, to int64, sent int) {
+func checkPace(r *verify.Report, from, to int64, sent int) {
 	seconds := float64(to-from) / 1e9
 	pace := float64(sent) / seconds
 	// After a busy time, the bucket is full and each worker is about to send an email. The
 	// bucket holds one for each worker.
 	most := runner.MarketingRate*seconds + 2*runner.MarketingWorkers
-	c.looked(sent)
+	r.Looked(sent)
 	switch {
 	case float64(sent) > most:
-		c.breach("", fmt.Sprintf("%.0f marketing emails a second were sent, the rate limit is %d", pace, runner.MarketingRate))
+		r.Breach("", "%.0f marketing emails a second were sent, the rate limit is %d", pace, runner.MarketingRate)
 	case pace < paceUnder*runner.MarketingRate:
-		c.missed(from, to, fmt.Sprintf("%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured alongside a lane that hardly sent", pace, runner.MarketingRate))
+		r.Missed(from, to, "", "%.1f marketing emails a second were sent, and the rate limit is %d: the tickets were measured alongside a lane that hardly sent", pace, runner.MarketingRate)
 	}
 }
 

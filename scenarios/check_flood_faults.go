@@ -18,28 +18,28 @@ const (
 	catchUp = 2 * time.Second
 )
 
-// outages returns the times from each kill until the process had caught up.
-func (c *checking) outages() (all []evidence.Span) {
-	for i, p := range c.Processes {
-		if p.Event != "killed" || p.At > c.Final.At {
+// killOutages returns the times from each kill until the process had caught up.
+func killOutages(e *verify.Evidence) (all []evidence.Span) {
+	for i, p := range e.Processes {
+		if p.Event != "killed" || p.At > e.Final.At {
 			continue
 		}
-		outage := evidence.Span{From: p.At, To: c.End}
-		if at := slices.IndexFunc(c.Processes[i:], func(next evidence.Process) bool { return next.Name == p.Name && next.Event == "ready" }); at >= 0 {
-			outage.To = c.Processes[i+at].At + int64(catchUp)
+		outage := evidence.Span{From: p.At, To: e.End}
+		if at := slices.IndexFunc(e.Processes[i:], func(next evidence.Process) bool { return next.Name == p.Name && next.Event == "ready" }); at >= 0 {
+			outage.To = e.Processes[i+at].At + int64(catchUp)
 		}
 		all = append(all, outage)
 	}
 	return all
 }
 
-// untouched returns the latencies of the tickets that met no fault of the mail server and no killed
+// untouchedTickets returns the latencies of the tickets that met no fault of the mail server and no killed
 // process. A kill does not excuse a ticket that was late before it.
-func (c *checking) untouched() ticketLatencies {
-	outages := c.outages()
-	return c.latencyOf(func(s loadgen.Sample) bool {
+func untouchedTickets(e *verify.Evidence, r *verify.Report) ticketLatencies {
+	outages := killOutages(e)
+	return latencyOf(e, r, func(s loadgen.Sample) bool {
 		until := s.Intended + int64(min(s.Since(s.Sent), runner.TicketP95Limit))
-		return !slices.ContainsFunc(c.Mails[s.Key].Attempts, disturbed) &&
+		return !slices.ContainsFunc(e.Mails[s.Key].Attempts, disturbed) &&
 			!slices.ContainsFunc(outages, func(o evidence.Span) bool { return o.From <= until && o.To >= s.Intended })
 	})
 }
@@ -66,11 +66,17 @@ func killedWhileSent(m *verify.Mail, kill int64) bool {
 		slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return a.From <= kill && a.To >= kill-int64(time.Second) })
 }
 
-func checkFaultsMeetFlood(c *checking) {
-	outages, hit, overtaken := c.outages(), 0, 0
-	for _, m := range c.Mails {
+var faultsMeetFloodCheck = verify.Check{
+	Name:      runner.FaultsMeetFlood,
+	Statement: fmt.Sprintf("While the marketing emails wait, a kill hits the send of a ticket, a cancellation overtakes its confirmation, and no fault touches %d tickets.", floodSamples),
+	Run:       checkFaultsMeetFlood,
+}
+
+func checkFaultsMeetFlood(e *verify.Evidence, r *verify.Report) {
+	outages, hit, overtaken := killOutages(e), 0, 0
+	for _, m := range e.Mails {
 		if m.Campaign == "" {
-			c.looked(1)
+			r.Looked(1)
 			hit += btoi(slices.ContainsFunc(outages, func(o evidence.Span) bool { return killedWhileSent(m, o.From) }))
 			overtaken += btoi(m.Overtaken() && m.Confirmed())
 		}
@@ -81,45 +87,56 @@ func checkFaultsMeetFlood(c *checking) {
 	}{
 		{"tickets whose send a kill hit", hit, 1},
 		{"cancellations that overtook their confirmation", overtaken, 1},
-		{"tickets that no fault touched", c.untouched().sent.N(), floodSamples},
+		{"tickets that no fault touched", untouchedTickets(e, r).sent.N(), floodSamples},
 	} {
-		if c.measure(n.of, float64(n.seen), "", ""); n.seen < n.least {
-			c.find(verify.Invalid, "", fmt.Sprintf("%s: %d, the minimum is %d", n.of, n.seen, n.least))
+		if r.Measure(n.of, float64(n.seen), "", ""); n.seen < n.least {
+			r.Find(verify.Invalid, "", "%s: %d, the minimum is %d", n.of, n.seen, n.least)
 		}
 	}
 }
 
-func checkUntouchedStayFast(c *checking) {
-	all, untouched := c.latencyOf(func(loadgen.Sample) bool { return true }), c.untouched()
-	c.looked(untouched.sent.N())
-	c.measureLatency("all tickets, to accepted", all.accepted)
-	c.measureLatency(untouchedLatency, untouched.sent)
-	c.assertP95(untouched.sent, runner.TicketP95Limit, "that no fault touched")
+var untouchedStayFastCheck = verify.Check{
+	Name:      runner.UntouchedStayFast,
+	Statement: fmt.Sprintf("While %d marketing emails wait, the p95 of the tickets that no fault touches is below %s.", runner.FloodMails, runner.TicketP95Limit),
+	Run:       checkUntouchedStayFast,
+}
+
+func checkUntouchedStayFast(e *verify.Evidence, r *verify.Report) {
+	all, untouched := latencyOf(e, r, func(loadgen.Sample) bool { return true }), untouchedTickets(e, r)
+	r.Looked(untouched.sent.N())
+	measureLatency(r, "all tickets, to accepted", all.accepted)
+	measureLatency(r, untouchedLatency, untouched.sent)
+	assertP95(r, untouched.sent, runner.TicketP95Limit, "that no fault touched")
 	p95 := untouched.sent.Quantile(0.95)
-	c.findings.Headline = fmt.Sprintf("p95 of all %d tickets %s, of the %d that no fault touched %s",
-		all.accepted.N(), loadgen.Text(all.accepted.Quantile(0.95).Round(time.Millisecond)), untouched.sent.N(), loadgen.Text(p95.Round(time.Millisecond))) + c.withKills()
+	r.Figures.Headline = fmt.Sprintf("p95 of all %d tickets %s, of the %d that no fault touched %s",
+		all.accepted.N(), loadgen.Text(all.accepted.Quantile(0.95).Round(time.Millisecond)), untouched.sent.N(), loadgen.Text(p95.Round(time.Millisecond))) + withKills(e)
 	if untouched.sent.N() >= floodSamples && p95 >= runner.TicketP95Limit { // nothing-lost has a ticket that never arrives
-		c.missed(untouched.lateFrom, max(untouched.lateTo, untouched.lateFrom+int64(runner.TicketP95Limit)),
-			fmt.Sprintf("the p95 of the %d tickets that no fault touched is %s", untouched.sent.N(), loadgen.Text(p95))+c.withKills())
+		r.Missed(untouched.lateFrom, max(untouched.lateTo, untouched.lateFrom+int64(runner.TicketP95Limit)), "", "the p95 of the %d tickets that no fault touched is %s%s", untouched.sent.N(), loadgen.Text(p95), withKills(e))
 	}
+}
+
+var ticketsGoFirstCheck = verify.Check{
+	Name:      runner.TicketsGoFirst,
+	Statement: "No ticket waits until the marketing emails are gone, even if a fault touches it.",
+	Run:       checkTicketsGoFirst,
 }
 
 // checkTicketsGoFirst is the only limit for a ticket that a fault touched. The campaign is stopped
 // when no ticket waits, or [runner.TicketsLeft] after the last customer and the last fault.
-func checkTicketsGoFirst(c *checking) {
-	_, stopped := runner.FloodOps(c.History)
+func checkTicketsGoFirst(e *verify.Evidence, r *verify.Report) {
+	_, stopped := runner.FloodOps(e.History)
 	if stopped == nil {
 		return
 	}
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		if m.Campaign != "" {
 			continue
 		}
-		c.looked(1)
+		r.Looked(1)
 		if state := stateAt(m, stopped.Call); slices.Contains([]string{"PENDING", "SENDING", "FAILED"}, state) && stopped.Call-m.Transitions[0].At >= int64(runner.TicketsLeft) {
-			c.missedFor(key, m.Transitions[0].At, stopped.Call, fmt.Sprintf("it was still %s when the campaign was stopped, %s after its row was made",
-				state, time.Duration(stopped.Call-m.Transitions[0].At).Round(time.Second)))
+			r.Missed(m.Transitions[0].At, stopped.Call, key, "it was still %s when the campaign was stopped, %s after its row was made",
+				state, time.Duration(stopped.Call-m.Transitions[0].At).Round(time.Second))
 		}
 	}
 }

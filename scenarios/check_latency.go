@@ -9,30 +9,35 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/runner"
-	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/loadgen"
 )
 
+var allTicketsFastCheck = verify.Check{
+	Name:      runner.AllTicketsFast,
+	Statement: fmt.Sprintf("The p95 of all tickets that were not cancelled is below the schedule's limit, by default %s. No ticket is excused. Its time ends when the mail server stores the email, and is infinite if that never happens.", runner.TicketP95Limit),
+	Run:       checkAllTicketsFast,
+}
+
 // checkAllTicketsFast times each ticket of the load that was not cancelled, whatever fault the ticket met.
-func checkAllTicketsFast(c *checking) {
-	limit, err := time.ParseDuration(c.Meta.Params[runner.ParamP95Limit])
+func checkAllTicketsFast(e *verify.Evidence, r *verify.Report) {
+	limit, err := time.ParseDuration(e.Meta.Params[runner.ParamP95Limit])
 	if err != nil {
-		c.find(verify.HarnessError, "", "the limit of the p95: "+err.Error())
+		r.Find(verify.HarnessError, "", "%s", "the limit of the p95: "+err.Error())
 		return
 	}
 	var all loadgen.Latency
 	var late int
 	var lateTo int64
 	lateFrom := int64(math.MaxInt64)
-	for _, s := range samplesOf(c.Evidence) {
-		m := c.Mails[s.Key]
-		if s.Kind != "ticket" || m.MayBeCancelled() || runner.BookedForReader(c.History, s.Intended) {
+	for _, s := range samplesOf(e) {
+		m := e.Mails[s.Key]
+		if s.Kind != "ticket" || m.MayBeCancelled() || runner.BookedForReader(e.History, s.Intended) {
 			continue
 		}
 		stored := firstStored(m)
 		if err := all.Record(s.Since(stored)); err != nil {
-			c.find(verify.HarnessError, s.Key, err.Error())
+			r.Find(verify.HarnessError, s.Key, "%s", err.Error())
 		}
 		if s.Since(stored) >= limit {
 			late++
@@ -43,16 +48,16 @@ func checkAllTicketsFast(c *checking) {
 	if all.N() == 0 {
 		return
 	}
-	c.looked(all.N())
-	c.measureLatency("all tickets, to stored", &all)
-	c.assertP95(&all, limit, "")
+	r.Looked(all.N())
+	measureLatency(r, "all tickets, to stored", &all)
+	assertP95(r, &all, limit, "")
 	p95 := all.Quantile(0.95)
-	text := fmt.Sprintf("the p95 of the %d timed tickets is %s%s; %d of them missed the limit of %s", all.N(), loadgen.Text(p95), c.withKills(), late, limit)
+	text := fmt.Sprintf("the p95 of the %d timed tickets is %s%s; %d of them missed the limit of %s", all.N(), loadgen.Text(p95), withKills(e), late, limit)
 	switch {
 	case p95 == loadgen.Never:
-		c.behind("", text)
+		r.Behind("", "%s", text)
 	case p95 >= limit:
-		c.missed(lateFrom, lateTo, text)
+		r.Missed(lateFrom, lateTo, "", "%s", text)
 	}
 }
 
@@ -71,38 +76,44 @@ func firstStored(m *verify.Mail) int64 {
 	return copies[0].DotAt
 }
 
-// assertP95 gives the reports a P95 that has a limit. only is [summary.TicketP95.Only].
-func (c *checking) assertP95(l *loadgen.Latency, limit time.Duration, only string) {
-	ofAllTickets := c.findings.P95 != nil && c.findings.P95.Only == ""
+// assertP95 gives the reports a P95 that has a limit. only is [verify.TicketP95.Only].
+func assertP95(r *verify.Report, l *loadgen.Latency, limit time.Duration, only string) {
+	ofAllTickets := r.Figures.P95 != nil && r.Figures.P95.Only == ""
 	if l.N() == 0 || ofAllTickets {
 		return
 	}
-	c.findings.P95 = &summary.TicketP95{Tickets: l.N(), Only: only, P95: -1, Limit: loadgen.Milliseconds(limit)}
+	r.Figures.P95 = &verify.TicketP95{Tickets: l.N(), Only: only, P95: -1, Limit: loadgen.Milliseconds(limit)}
 	if p95 := l.Quantile(0.95); p95 != loadgen.Never {
-		c.findings.P95.P95 = loadgen.Milliseconds(p95)
+		r.Figures.P95.P95 = loadgen.Milliseconds(p95)
 	}
-	c.findings.P95.Slowest = -1
+	r.Figures.P95.Slowest = -1
 	if slowest := l.Quantile(1); slowest != loadgen.Never {
-		c.findings.P95.Slowest = loadgen.Milliseconds(slowest)
+		r.Figures.P95.Slowest = loadgen.Milliseconds(slowest)
 	}
+}
+
+var othersStayFastCheck = verify.Check{
+	Name:      runner.OthersStayFast,
+	Statement: fmt.Sprintf("While a fault delays the emails of some recipients only, the p95 of all other tickets is below %s (AC6).", runner.TicketP95Limit),
+	Run:       checkOthersStayFast,
 }
 
 // checkOthersStayFast measures the tickets during each fault that delays the emails of some recipients
 // only. The check on-time holds all tickets of a run to the same limit.
-func checkOthersStayFast(c *checking) {
-	for i := range c.Faults {
-		f := &c.Faults[i]
+func checkOthersStayFast(e *verify.Evidence, r *verify.Report) {
+	for i := range e.Faults {
+		f := &e.Faults[i]
 		if f.Delays == nil || f.Outcome != evidence.Installed {
 			continue
 		}
-		l := c.ticketLatency(f.Start, f.End)
-		c.looked(int(l.accepted.N()))
-		c.measureLatency("tickets that "+f.Name+" does not delay", l.accepted)
+		l := ticketLatency(e, r, f.Start, f.End)
+		r.Looked(int(l.accepted.N()))
+		measureLatency(r, "tickets that "+f.Name+" does not delay", l.accepted)
 		switch p95 := l.accepted.Quantile(0.95); {
 		case l.accepted.N() < floodSamples:
-			c.find(verify.Invalid, "", fmt.Sprintf("%d tickets were confirmed during %s that it does not delay: too few for a p95", l.accepted.N(), f.Name))
+			r.Find(verify.Invalid, "", "%d tickets were confirmed during %s that it does not delay: too few for a p95", l.accepted.N(), f.Name)
 		case p95 >= runner.TicketP95Limit:
-			c.missed(l.lateFrom, l.lateTo, fmt.Sprintf("the p95 of the %d tickets that %s does not delay is %s", l.accepted.N(), f.Name, loadgen.Text(p95))+c.withKills())
+			r.Missed(l.lateFrom, l.lateTo, "", "the p95 of the %d tickets that %s does not delay is %s%s", l.accepted.N(), f.Name, loadgen.Text(p95), withKills(e))
 		}
 	}
 }

@@ -5,51 +5,62 @@ import (
 	"slices"
 
 	"mailproof/harness/runner"
-	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
-func checkExactlyOnce(c *checking) {
-	figures := c.postfixLogFigures()
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+var exactlyOnceCheck = verify.Check{
+	Name:      runner.ExactlyOnce,
+	Statement: "With the reader of Postfix's log, every email that was confirmed and not cancelled arrives exactly once, marketing included. No kill excuses one.",
+	Run:       checkExactlyOnce,
+}
+
+func checkExactlyOnce(e *verify.Evidence, r *verify.Report) {
+	figures := postfixLogFigures(r)
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		if !m.Confirmed() || m.MayBeCancelled() {
 			continue
 		}
-		c.looked(1)
+		r.Looked(1)
 		figures.Required++
 		switch copies := len(m.Copies()); copies {
 		case 1:
 			figures.ExactlyOnce++
 		case 0:
-			c.behindOrSlowed(runner.IsUnfinished(m.State()) || m.State() == "unknown", key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
+			behindOrSlowed(e, r, runner.IsUnfinished(m.State()) || m.State() == "unknown", key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
 		default:
-			c.slowed(c.Resent(key), key, fmt.Sprintf("it arrived %d times", copies))
+			r.Slowed(e.Resent(key), key, "it arrived %d times", copies)
 		}
 	}
 }
 
-func checkNothingStaysUnknown(c *checking) {
-	figures := c.postfixLogFigures()
+var nothingStaysUnknownCheck = verify.Check{
+	Name:      runner.NothingStaysUnknown,
+	Statement: "With the reader of Postfix's log, no email is UNKNOWN at the end, not even a cancelled one.",
+	Run:       checkNothingStaysUnknown,
+}
+
+func checkNothingStaysUnknown(e *verify.Evidence, r *verify.Report) {
+	figures := postfixLogFigures(r)
 	unknownSentAgain := 0
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		if m.SMS() {
 			continue
 		}
-		c.looked(1)
+		r.Looked(1)
 		figures.Found += btoi(leftUnknownFor(m, "SENT"))
 		unknownSentAgain += btoi(leftUnknownFor(m, "PENDING"))
 		figures.SentAgain += btoi(slices.ContainsFunc(m.Transitions, isProvenAbsent))
 		if m.State() == "unknown" {
 			figures.Unknown++
-			c.behind(key, fmt.Sprintf("it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), runner.ReaderOutputFile))
+			r.Behind(key, "it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), runner.ReaderOutputFile)
 		}
 	}
-	c.measure("UNKNOWN emails found in the log", float64(figures.Found), "", "")
-	c.measure("UNKNOWN emails sent again", float64(unknownSentAgain), "", "")
-	if from, to, ok := c.Phase(runner.PhaseReconcile); ok {
-		c.measure("wait for SENDING and UNKNOWN emails", runner.Seconds(to-from), "s", "after the load and the faults")
+	r.Measure("UNKNOWN emails found in the log", float64(figures.Found), "", "")
+	r.Measure("UNKNOWN emails sent again", float64(unknownSentAgain), "", "")
+	if from, to, ok := e.Phase(runner.PhaseReconcile); ok {
+		r.Measure("wait for SENDING and UNKNOWN emails", runner.Seconds(to-from), "s", "after the load and the faults")
 	}
 }
 
@@ -62,9 +73,9 @@ func leftUnknownFor(m *verify.Mail, status string) bool {
 	return slices.ContainsFunc(m.Transitions, func(tr verify.Transition) bool { return tr.From == "UNKNOWN" && tr.To == status })
 }
 
-func (c *checking) postfixLogFigures() *summary.PostfixLog {
-	if c.findings.PostfixLog == nil {
-		c.findings.PostfixLog = &summary.PostfixLog{}
+func postfixLogFigures(r *verify.Report) *verify.PostfixLog {
+	if r.Figures.PostfixLog == nil {
+		r.Figures.PostfixLog = &verify.PostfixLog{}
 	}
-	return c.findings.PostfixLog
+	return r.Figures.PostfixLog
 }

@@ -30,16 +30,16 @@ func TestWithTheLogReaderEachEmailArrivesOnceAndNoneStaysUnknown(t *testing.T) {
 		afterUnknown, final string
 		copies              int
 		cancelled           bool
-		want                summary.PostfixLog
+		want                verify.PostfixLog
 		failed              []string
 	}{
-		"found":              {"SENT", "sent", 1, false, summary.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 2}, nil},
-		"sent again":         {"PENDING", "sent", 1, false, summary.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 2}, nil},
-		"cancelled":          {"CANCELLED", "cancelled", 0, true, summary.PostfixLog{Required: 1, ExactlyOnce: 1}, nil},
-		"wrongly found":      {"SENT", "sent", 0, false, summary.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce}},
-		"wrongly sent again": {"PENDING", "sent", 2, false, summary.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce}},
-		"left undelivered":   {"UNKNOWN", "unknown", 0, false, summary.PostfixLog{Unknown: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce, runner.NothingStaysUnknown}},
-		"cancelled and left": {"UNKNOWN", "unknown", 0, true, summary.PostfixLog{Unknown: 1, Required: 1, ExactlyOnce: 1}, []string{runner.NothingStaysUnknown}},
+		"found":              {"SENT", "sent", 1, false, verify.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 2}, nil},
+		"sent again":         {"PENDING", "sent", 1, false, verify.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 2}, nil},
+		"cancelled":          {"CANCELLED", "cancelled", 0, true, verify.PostfixLog{Required: 1, ExactlyOnce: 1}, nil},
+		"wrongly found":      {"SENT", "sent", 0, false, verify.PostfixLog{Found: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce}},
+		"wrongly sent again": {"PENDING", "sent", 2, false, verify.PostfixLog{SentAgain: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce}},
+		"left undelivered":   {"UNKNOWN", "unknown", 0, false, verify.PostfixLog{Unknown: 1, Required: 2, ExactlyOnce: 1}, []string{runner.ExactlyOnce, runner.NothingStaysUnknown}},
+		"cancelled and left": {"UNKNOWN", "unknown", 0, true, verify.PostfixLog{Unknown: 1, Required: 1, ExactlyOnce: 1}, []string{runner.NothingStaysUnknown}},
 	} {
 		b := withLogReader()
 		b.ticket("0", time.Second, time.Second)
@@ -53,7 +53,7 @@ func TestWithTheLogReaderEachEmailArrivesOnceAndNoneStaysUnknown(t *testing.T) {
 			b.op(2*time.Second, time.Millisecond, &evidence.Op{Name: "cancel", Key: key})
 		}
 		b.add(evidence.Record{T: int64(time.Minute), Kind: evidence.KindFinal, Final: &evidence.Final{Rows: []evidence.MailState{{Key: key, State: c.final}}}})
-		var findings runner.Findings
+		var findings verify.Figures
 		var failed []string
 		for _, f := range runChecks(evidence.FromRecords(b.records), &findings, runner.ExactlyOnce, runner.NothingStaysUnknown) {
 			require.Equal(t, verify.Fail, f.Verdict, name)
@@ -75,7 +75,7 @@ func TestTicketsForTheLogReaderDoNotImproveTheP95(t *testing.T) {
 	for i := range 100 {
 		b.ticket(fmt.Sprint(i), 5*time.Second, time.Millisecond)
 	}
-	var findings runner.Findings
+	var findings verify.Figures
 	require.Len(t, runChecks(evidence.FromRecords(b.records), &findings, runner.AllTicketsFast), 1)
 	require.Equal(t, 1, findings.P95.Tickets)
 }
@@ -117,7 +117,7 @@ func TestTheCombinedTestFailsWithTheChecksOfTheLogReader(t *testing.T) {
 		require.NotContains(t, DecideGate(sum, Criteria(), again).Criteria[8].Figure, "log reader", "as in a saved gate")
 		flood := &sum.Scenarios[slices.IndexFunc(sum.Scenarios, func(s summary.Scenario) bool { return s.Name == wholeFloodName })]
 		flood.Findings = []verify.Finding{{Invariant: check, Verdict: verify.Fail}}
-		flood.PostfixLog = &summary.PostfixLog{Required: 9, ExactlyOnce: 8, Unknown: 1}
+		flood.PostfixLog = &verify.PostfixLog{Required: 9, ExactlyOnce: 8, Unknown: 1}
 		combined := DecideGate(sum, Criteria(), again).Criteria[8]
 		require.Equal(t, verify.Fail, combined.Verdict)
 		require.Contains(t, combined.Figure, "8 of 9 emails exactly once and 1 still UNKNOWN")

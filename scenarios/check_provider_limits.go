@@ -26,62 +26,58 @@ const (
 	resumesWithin = time.Minute
 )
 
-func providerLimitChecks() []check {
-	return []check{
-		{limitCostsNothing, "The provider's limit is met. No refusal costs an email one of its attempts, and no email is DEAD.", checkLimitCostsNothing},
-		{ticketsUnderLimit, fmt.Sprintf("Under the provider's limit, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation until the mail server has accepted the email.", runner.TicketP95Limit), checkTicketsUnderLimit},
-		{urgentUnderLimit, fmt.Sprintf("While a burst fills the mail server's connections, each urgent email arrives within %s, and no alert reports an outage.", urgentWithin), checkUrgentUnderLimit},
-		{marketingGetsTheRest, "The mail server accepts marketing emails for at least half of what its limit allows alongside the tickets.", checkMarketingGetsTheRest},
-		{quotaReturns, fmt.Sprintf("A quota that is used up raises one alert. Within %s after it has returned, the mail server gets tickets and marketing again.", resumesWithin), checkQuotaReturns},
-	}
-}
-
 // metLimit returns the run's limit. If nothing was refused, the run is invalid and it returns nil.
-func (c *checking) metLimit() *evidence.Fault {
-	i := slices.IndexFunc(c.Faults, func(f evidence.Fault) bool {
+func metLimit(e *verify.Evidence, r *verify.Report) *evidence.Fault {
+	i := slices.IndexFunc(e.Faults, func(f evidence.Fault) bool {
 		return f.Count > 0 && (allowedRates[f.Name] > 0 || f.Name == faults.ProviderQuota)
 	})
 	if i < 0 {
-		c.find(verify.Invalid, "", "the provider's limit was never met: the mail server refused nothing")
+		r.Find(verify.Invalid, "", "the provider's limit was never met: the mail server refused nothing")
 		return nil
 	}
-	return &c.Faults[i]
+	return &e.Faults[i]
+}
+
+var limitCostsNothingCheck = verify.Check{
+	Name:      limitCostsNothing,
+	Statement: "The provider's limit is met. No refusal costs an email one of its attempts, and no email is DEAD.",
+	Run:       checkLimitCostsNothing,
 }
 
 // checkLimitCostsNothing reads the write-ahead log. The limit is the only fault, so no attempt may count as failed.
-func checkLimitCostsNothing(c *checking) {
-	limit := c.metLimit()
+func checkLimitCostsNothing(e *verify.Evidence, r *verify.Report) {
+	limit := metLimit(e, r)
 	if limit == nil {
 		return
 	}
-	c.looked(limit.Count)
+	r.Looked(limit.Count)
 	var charged, dead []string
-	for _, key := range c.Keys {
-		rows := c.Mails[key].Transitions
+	for _, key := range e.Keys {
+		rows := e.Mails[key].Transitions
 		if slices.ContainsFunc(rows, func(tr verify.Transition) bool { return tr.To == "DEAD" }) {
 			dead = append(dead, key)
 		}
 		if slices.ContainsFunc(rows, func(tr verify.Transition) bool {
-			n, _ := strconv.Atoi(tr.New[c.Columns.Mails.Attempts])
+			n, _ := strconv.Atoi(tr.New[e.Columns.Mails.Attempts])
 			return tr.To == "FAILED" && n > 0
 		}) {
 			charged = append(charged, key)
 		}
 	}
 	if len(charged) > 0 {
-		c.slowed(c.Lifetime(""), charged[0], fmt.Sprintf("a refusal by %s cost an attempt of %d emails; this is the first", limit.Name, len(charged)))
+		r.Slowed(e.Lifetime(""), charged[0], "a refusal by %s cost an attempt of %d emails; this is the first", limit.Name, len(charged))
 	}
 	if len(dead) > 0 {
-		c.slowed(c.Lifetime(""), dead[0], fmt.Sprintf("%d emails became DEAD under %s; this is the first", len(dead), limit.Name))
+		r.Slowed(e.Lifetime(""), dead[0], "%d emails became DEAD under %s; this is the first", len(dead), limit.Name)
 	}
-	tickets, marketing := c.storedIn(limit.Start, limit.End)
-	c.measure("requests that the limit refused", 100*float64(limit.Count)/float64(limit.Count+len(tickets)+len(marketing)), "%",
+	tickets, marketing := storedIn(e, limit.Start, limit.End)
+	r.Measure("requests that the limit refused", 100*float64(limit.Count)/float64(limit.Count+len(tickets)+len(marketing)), "%",
 		fmt.Sprintf("%d refused, %d accepted", limit.Count, len(tickets)+len(marketing)))
 }
 
 // storedIn returns when the mail server stored each ticket and each marketing email of [from, to).
-func (c *checking) storedIn(from, to int64) (tickets, marketing []int64) {
-	for _, a := range c.Attempts {
+func storedIn(e *verify.Evidence, from, to int64) (tickets, marketing []int64) {
+	for _, a := range e.Attempts {
 		switch {
 		case !a.Stored || a.DotAt < from || a.DotAt >= to:
 		case strings.HasPrefix(a.Key, "campaign:"):
@@ -93,83 +89,101 @@ func (c *checking) storedIn(from, to int64) (tickets, marketing []int64) {
 	return tickets, marketing
 }
 
-func checkTicketsUnderLimit(c *checking) {
-	limit := c.metLimit()
+var ticketsUnderLimitCheck = verify.Check{
+	Name:      ticketsUnderLimit,
+	Statement: fmt.Sprintf("Under the provider's limit, the p95 of tickets is below %s (AC6). It counts from the intended time of the confirmation until the mail server has accepted the email.", runner.TicketP95Limit),
+	Run:       checkTicketsUnderLimit,
+}
+
+func checkTicketsUnderLimit(e *verify.Evidence, r *verify.Report) {
+	limit := metLimit(e, r)
 	if limit == nil {
 		return
 	}
-	l := c.latencyOf(func(s loadgen.Sample) bool { return s.Intended >= limit.Start && s.Intended < limit.End })
-	c.looked(l.accepted.N())
-	c.measureLatency("tickets under the limit", l.accepted)
-	c.assertP95(l.accepted, runner.TicketP95Limit, "under the provider's limit")
+	l := latencyOf(e, r, func(s loadgen.Sample) bool { return s.Intended >= limit.Start && s.Intended < limit.End })
+	r.Looked(l.accepted.N())
+	measureLatency(r, "tickets under the limit", l.accepted)
+	assertP95(r, l.accepted, runner.TicketP95Limit, "under the provider's limit")
 	p95 := l.accepted.Quantile(0.95)
-	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + c.withKills()
+	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + withKills(e)
 	switch {
 	case l.accepted.N() < floodSamples:
-		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets under the limit: too few for a p95, the minimum is %d", l.accepted.N(), floodSamples))
+		r.Find(verify.Invalid, "", "%d tickets under the limit: too few for a p95, the minimum is %d", l.accepted.N(), floodSamples)
 	case p95 == loadgen.Never:
-		c.slowed(c.Lifetime(""), "", text)
+		r.Slowed(e.Lifetime(""), "", "%s", text)
 	case p95 >= runner.TicketP95Limit:
-		c.missed(l.lateFrom, l.lateTo, text)
+		r.Missed(l.lateFrom, l.lateTo, "", "%s", text)
 	}
+}
+
+var marketingGetsTheRestCheck = verify.Check{
+	Name:      marketingGetsTheRest,
+	Statement: "The mail server accepts marketing emails for at least half of what its limit allows alongside the tickets.",
+	Run:       checkMarketingGetsTheRest,
 }
 
 // checkMarketingGetsTheRest measures from the end of the hand-over until the campaign is stopped, or the
 // last customer has come: a lane that waits for the tickets to end has not shared the limit.
-func checkMarketingGetsTheRest(c *checking) {
-	limit := c.metLimit()
-	asked, stopped := runner.FloodOps(c.History)
+func checkMarketingGetsTheRest(e *verify.Evidence, r *verify.Report) {
+	limit := metLimit(e, r)
+	asked, stopped := runner.FloodOps(e.History)
 	if limit == nil || asked == nil || stopped == nil {
 		return
 	}
 	from, to := asked.Return, asked.Return
-	for i := range c.Ops {
-		if o := &c.Ops[i]; o.Name == "confirm" {
+	for i := range e.Ops {
+		if o := &e.Ops[i]; o.Name == "confirm" {
 			to = max(to, min(o.Intended, stopped.Call))
 		}
 	}
-	tickets, marketing := c.storedIn(from, to)
+	tickets, marketing := storedIn(e, from, to)
 	allowed := allowedRates[limit.Name] * runner.Seconds(to-from)
 	left := allowed - float64(len(tickets))
 	if left < allowed/3 || time.Duration(to-from) < underLimit/2 {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d tickets in %.0f s left too little of the limit to measure marketing", len(tickets), runner.Seconds(to-from)))
+		r.Find(verify.Invalid, "", "%d tickets in %.0f s left too little of the limit to measure marketing", len(tickets), runner.Seconds(to-from))
 		return
 	}
-	c.looked(int(left))
-	c.measure("share of the allowed rate that is used", 100*float64(len(tickets)+len(marketing))/allowed, "%", fmt.Sprintf("of %.0f emails a second", allowedRates[limit.Name]))
-	c.measure("marketing's share of what tickets leave", 100*float64(len(marketing))/left, "%", fmt.Sprintf("%d of %.0f emails", len(marketing), left))
+	r.Looked(int(left))
+	r.Measure("share of the allowed rate that is used", 100*float64(len(tickets)+len(marketing))/allowed, "%", fmt.Sprintf("of %.0f emails a second", allowedRates[limit.Name]))
+	r.Measure("marketing's share of what tickets leave", 100*float64(len(marketing))/left, "%", fmt.Sprintf("%d of %.0f emails", len(marketing), left))
 	if float64(len(marketing)) < left/2 {
-		c.missed(from, to, fmt.Sprintf("the tickets left room for %.0f emails in %.0f s, and %d marketing emails were sent", left, runner.Seconds(to-from), len(marketing)))
+		r.Missed(from, to, "", "the tickets left room for %.0f emails in %.0f s, and %d marketing emails were sent", left, runner.Seconds(to-from), len(marketing))
 	}
 }
 
-func checkQuotaReturns(c *checking) {
-	limit := c.metLimit()
-	if limit == nil || c.Final == nil {
+var quotaReturnsCheck = verify.Check{
+	Name:      quotaReturns,
+	Statement: fmt.Sprintf("A quota that is used up raises one alert. Within %s after it has returned, the mail server gets tickets and marketing again.", resumesWithin),
+	Run:       checkQuotaReturns,
+}
+
+func checkQuotaReturns(e *verify.Evidence, r *verify.Report) {
+	limit := metLimit(e, r)
+	if limit == nil || e.Final == nil {
 		return
 	}
-	c.looked(limit.Count)
-	if n := len(c.Final.Alerts); n != 1 {
-		c.slowed(c.Lifetime(""), "", fmt.Sprintf("the quota was used up once, and there are %d alerts", n))
+	r.Looked(limit.Count)
+	if n := len(e.Final.Alerts); n != 1 {
+		r.Slowed(e.Lifetime(""), "", "the quota was used up once, and there are %d alerts", n)
 	}
-	tickets, marketing := c.storedIn(limit.End, math.MaxInt64)
+	tickets, marketing := storedIn(e, limit.End, math.MaxInt64)
 	for _, lane := range []struct {
 		name   string
 		stored []int64
 	}{{"ticket", tickets}, {"marketing email", marketing}} {
 		if len(lane.stored) == 0 {
 			text := fmt.Sprintf("no %s arrived after the quota had returned", lane.name)
-			if c.isStepMissing(runner.FaultFlood) {
-				c.find(verify.Invalid, "", text)
+			if isStepMissing(e, runner.FaultFlood) {
+				r.Find(verify.Invalid, "", "%s", text)
 			} else {
-				c.slowed(evidence.Span{From: limit.End, To: c.End}, "", text)
+				r.Slowed(evidence.Span{From: limit.End, To: e.End}, "", "%s", text)
 			}
 			continue
 		}
 		first := slices.Min(lane.stored)
-		c.measure("first "+lane.name+" after the quota returned", runner.Seconds(first-limit.End), "s", "")
+		r.Measure("first "+lane.name+" after the quota returned", runner.Seconds(first-limit.End), "s", "")
 		if took := time.Duration(first - limit.End); took > resumesWithin {
-			c.missed(limit.End, first, fmt.Sprintf("the first %s arrived %s after the quota had returned", lane.name, loadgen.Text(took)))
+			r.Missed(limit.End, first, "", "the first %s arrived %s after the quota had returned", lane.name, loadgen.Text(took))
 		}
 	}
 }
@@ -190,30 +204,36 @@ var allowedRates = map[string]float64{
 	faults.ProviderConnections: faults.AtOnce / connectionTime.Seconds(),
 }
 
-func checkUrgentUnderLimit(c *checking) {
-	if c.metLimit() == nil {
+var urgentUnderLimitCheck = verify.Check{
+	Name:      urgentUnderLimit,
+	Statement: fmt.Sprintf("While a burst fills the mail server's connections, each urgent email arrives within %s, and no alert reports an outage.", urgentWithin),
+	Run:       checkUrgentUnderLimit,
+}
+
+func checkUrgentUnderLimit(e *verify.Evidence, r *verify.Report) {
+	if metLimit(e, r) == nil {
 		return
 	}
 	var longest time.Duration
-	for i := range c.Ops {
-		o := &c.Ops[i]
+	for i := range e.Ops {
+		o := &e.Ops[i]
 		if o.Name != evidence.OpNotify || !o.Terms.Urgent {
 			continue
 		}
-		c.looked(1)
-		stored := slices.IndexFunc(c.Attempts, func(a evidence.Attempt) bool { return a.Stored && a.Key == o.Key })
+		r.Looked(1)
+		stored := slices.IndexFunc(e.Attempts, func(a evidence.Attempt) bool { return a.Stored && a.Key == o.Key })
 		if stored < 0 {
-			c.slowed(c.Lifetime(""), o.Key, "the urgent email never arrived")
+			r.Slowed(e.Lifetime(""), o.Key, "the urgent email never arrived")
 			continue
 		}
-		arrived := c.Attempts[stored].DotAt
+		arrived := e.Attempts[stored].DotAt
 		took := time.Duration(arrived - o.Call)
 		if longest = max(longest, took); took > urgentWithin {
-			c.missedFor(o.Key, o.Call, arrived, fmt.Sprintf("the urgent email waited %s for a connection", loadgen.Text(took)))
+			r.Missed(o.Call, arrived, o.Key, "the urgent email waited %s for a connection", loadgen.Text(took))
 		}
 	}
-	c.measure("longest wait of an urgent email", longest.Seconds(), "s", "")
-	if c.Final != nil && slices.ContainsFunc(c.Final.Alerts, func(a evidence.Alert) bool { return a.Kind == "mail-server-unavailable" }) {
-		c.slowed(c.Lifetime(""), "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
+	r.Measure("longest wait of an urgent email", longest.Seconds(), "s", "")
+	if e.Final != nil && slices.ContainsFunc(e.Final.Alerts, func(a evidence.Alert) bool { return a.Kind == "mail-server-unavailable" }) {
+		r.Slowed(e.Lifetime(""), "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
 	}
 }

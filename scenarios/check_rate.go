@@ -1,25 +1,31 @@
 package scenarios
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"mailproof/harness/runner"
+	"mailproof/harness/verify"
 )
 
+var rateIsLimitedCheck = verify.Check{
+	Name:      runner.RateIsLimited,
+	Statement: "No notifyd sends marketing faster than its rate limit allows, in any stretch of time (M6-17).",
+	Run:       checkRateIsLimited,
+}
+
 // checkRateIsLimited allows one full bucket more whenever a process starts.
-func checkRateIsLimited(c *checking) {
+func checkRateIsLimited(e *verify.Evidence, r *verify.Report) {
 	began := map[string][]int64{} // by process
-	for _, a := range c.Attempts {
-		if c.looked(1); a.Stored && strings.HasPrefix(a.Key, "campaign:") {
+	for _, a := range e.Attempts {
+		if r.Looked(1); a.Stored && strings.HasPrefix(a.Key, "campaign:") {
 			process, _, _ := strings.Cut(a.Client, ".")
 			began[process] = append(began[process], a.From)
 		}
 	}
 	for process, times := range began {
 		most := 3.0 * runner.SlowWorkers // in the bucket, about to be sent, and sent slowly
-		for _, p := range c.Processes {
+		for _, p := range e.Processes {
 			most += runner.SlowWorkers * float64(btoi(p.Name == process && p.Event == "started"))
 		}
 		slices.Sort(times)
@@ -28,7 +34,7 @@ func checkRateIsLimited(c *checking) {
 			ahead = 1 + max(0, ahead-runner.SlowMarketing*runner.Seconds(times[i]-times[i-1]))
 		}
 		if ahead > most {
-			c.breach("", fmt.Sprintf("%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, runner.SlowMarketing))
+			r.Breach("", "%s was more than %.0f marketing emails ahead of its limit of %d a second", process, most, runner.SlowMarketing)
 		}
 	}
 }

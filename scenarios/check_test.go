@@ -13,14 +13,14 @@ import (
 )
 
 // runChecks returns what the named checks find in a history.
-func runChecks(h *evidence.History, findings *runner.Findings, names ...string) (found []verify.Finding) {
-	if findings == nil {
-		findings = &runner.Findings{}
+func runChecks(h *evidence.History, figures *verify.Figures, names ...string) (found []verify.Finding) {
+	if figures == nil {
+		figures = &verify.Figures{}
 	}
 	e := verify.NewEvidence(h, verify.DefaultColumns())
-	for _, c := range Checks(findings) {
-		if slices.Contains(names, c.Name()) {
-			found = append(found, c.Check(e).Findings...)
+	for _, c := range Checks() {
+		if slices.Contains(names, c.Name) {
+			found = append(found, c.Evaluate(e, figures).Findings...)
 		}
 	}
 	return found
@@ -41,16 +41,16 @@ func TestEveryScenarioNamesItsChecks(t *testing.T) {
 	for _, k := range faults.Catalogue() {
 		used[k.Check] = true
 	}
-	for _, c := range scenarioChecks() {
-		require.True(t, used[c.name], "no scenario has the check %s", c.name)
+	for _, c := range Checks() {
+		require.True(t, used[c.Name], "no scenario has the check %s", c.Name)
 	}
 }
 
 // checkNames returns the name of every check that a scenario can have.
 func checkNames() []string {
 	names := verify.Names()
-	for _, c := range scenarioChecks() {
-		names = append(names, c.name)
+	for _, c := range Checks() {
+		names = append(names, c.Name)
 	}
 	return names
 }

@@ -11,37 +11,37 @@ import (
 // finish. Package verify has the same rule for the checks of all scenarios.
 
 // isStepMissing reports that the step of this name has no witness or did not finish.
-func (c *checking) isStepMissing(name string) bool {
-	return slices.ContainsFunc(c.Faults, func(f evidence.Fault) bool {
+func isStepMissing(e *verify.Evidence, name string) bool {
+	return slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool {
 		hasFinished := f.Outcome == evidence.Installed && f.Witness != "" && !f.Unfinished
 		return f.Name == name && !hasFinished
 	})
 }
 
 // wrongCount reports a count that differs from what a step should have led to.
-func (c *checking) wrongCount(step string, got, want int, text string) {
-	if got < want && c.isStepMissing(step) {
-		c.find(verify.Invalid, "", text)
+func wrongCount(e *verify.Evidence, r *verify.Report, step string, got, want int, text string) {
+	if got < want && isStepMissing(e, step) {
+		r.Find(verify.Invalid, "", "%s", text)
 		return
 	}
-	c.behindOrSlowed(got < want, "", text)
+	behindOrSlowed(e, r, got < want, "", text)
 }
 
-// missedAfter is [checking.missed] for a delivery that must follow a fault. That needs customers after the fault,
+// missedAfter is [verify.Report.Missed] for a delivery that must follow a fault. That needs customers after the fault,
 // and a step that has waited for their emails.
-func (c *checking) missedAfter(f evidence.Fault, from, to int64, text string) {
-	hasCustomers := slices.ContainsFunc(c.Ops, func(o evidence.Op) bool { return o.Name == "confirm" && o.Intended > from })
+func missedAfter(e *verify.Evidence, r *verify.Report, f evidence.Fault, from, to int64, text string) {
+	hasCustomers := slices.ContainsFunc(e.Ops, func(o evidence.Op) bool { return o.Name == "confirm" && o.Intended > from })
 	if f.Unfinished || !hasCustomers {
-		c.find(verify.Invalid, "", text+"; the load had ended too early")
+		r.Find(verify.Invalid, "", "%s", text+"; the load had ended too early")
 		return
 	}
-	c.missed(from, to, text)
+	r.Missed(from, to, "", "%s", text)
 }
 
 // outlastedFaults reports an email that was stored after the harness had stopped waiting for its last attempt, and
 // had removed the rules that would have rejected it: see [runner.Scenario.FaultsUntilSettled].
-func (c *checking) outlastedFaults(m *verify.Mail) bool {
-	removed, _, ok := c.Phase("heal")
+func outlastedFaults(e *verify.Evidence, m *verify.Mail) bool {
+	removed, _, ok := e.Phase("heal")
 	if !ok || m == nil {
 		return false
 	}

@@ -24,16 +24,16 @@ func TestDocsListEveryCheck(t *testing.T) {
 	general := append(runner.EveryEmail(), "well-formed-history", "assurance", "provider-breach")
 	requirements := regexp.MustCompile(` \((M6|A1|A2|AC|OB|TRAP|CASE|C-)[^)]*\)`)
 	rows := map[string]string{}
-	for _, c := range slices.Concat(verify.Checkers(), Checks(nil)) {
+	for _, c := range slices.Concat(verify.Checks(), Checks()) {
 		mark := "some"
-		if slices.Contains(general, c.Name()) {
+		if slices.Contains(general, c.Name) {
 			mark = "every"
 		}
-		name := docgen.Code(reports.CheckName(c.Name()))
-		if reports.CheckName(c.Name()) != c.Name() {
-			name += " (id " + docgen.Code(c.Name()) + ")"
+		name := docgen.Code(reports.CheckName(c.Name))
+		if reports.CheckName(c.Name) != c.Name {
+			name += " (id " + docgen.Code(c.Name) + ")"
 		}
-		rows[mark] += fmt.Sprintf("| %s | %s |\n", name, requirements.ReplaceAllString(c.Statement(), ""))
+		rows[mark] += fmt.Sprintf("| %s | %s |\n", name, requirements.ReplaceAllString(c.Statement, ""))
 	}
 	require.Equal(t, len(general), strings.Count(rows["every"], "\n"), "a name in general is no check")
 	rows["every"] += docgen.Row(docgen.Code(runner.NoHang), "No step [times out while it waits for the system](../harness/gate.md#a-system-that-hangs).")

@@ -15,6 +15,7 @@ import (
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets"
+	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
 )
 
@@ -192,15 +193,21 @@ func (t *experimentRun) Witness(ctx context.Context) (faults.Witness, error) {
 	return faults.Witness{Text: wantMark + t.env.experiment.want + seenMark + t.seen, Count: 1, Keys: keys}, nil
 }
 
-func checkExperiments(c *checking) {
-	for _, f := range c.Faults {
+var experimentsCheck = verify.Check{
+	Name:      "expected-outcome",
+	Statement: "Each experiment of the requirements has its expected outcome.",
+	Run:       checkExperiments,
+}
+
+func checkExperiments(e *verify.Evidence, r *verify.Report) {
+	for _, f := range e.Faults {
 		want, seen, ok := strings.Cut(strings.TrimPrefix(f.Witness, wantMark), seenMark)
 		if !ok {
 			continue // without a witness the run is invalid
 		}
-		c.looked(1)
+		r.Looked(1)
 		if seen != want {
-			c.slowed(evidence.Span{From: f.Start, To: f.End}, "", f.Name+": "+f.Witness)
+			r.Slowed(evidence.Span{From: f.Start, To: f.End}, "", "%s", f.Name+": "+f.Witness)
 		}
 	}
 }

@@ -75,51 +75,63 @@ func infraChecks() []string {
 	return append(runner.EveryEmail(), "faults-under-load", "recovers-without-restart", "readiness-follows-outage")
 }
 
-func checkUnderLoad(c *checking) {
-	injected := injectedFaults(c.History)
-	c.looked(len(injected))
+var underLoadCheck = verify.Check{
+	Name:      "faults-under-load",
+	Statement: "Customers confirm bookings while each fault is in place.",
+	Run:       checkUnderLoad,
+}
+
+func checkUnderLoad(e *verify.Evidence, r *verify.Report) {
+	injected := injectedFaults(e.History)
+	r.Looked(len(injected))
 	for _, f := range injected {
-		during := slices.ContainsFunc(c.Ops, func(op evidence.Op) bool {
+		during := slices.ContainsFunc(e.Ops, func(op evidence.Op) bool {
 			return op.Intended >= f.Start-int64(time.Second) && op.Intended <= f.End+int64(time.Second)
 		})
 		if !during {
-			c.find(verify.Invalid, "", fmt.Sprintf("no booking was confirmed while %s was in place on %s", f.Name, f.Target))
+			r.Find(verify.Invalid, "", "no booking was confirmed while %s was in place on %s", f.Name, f.Target)
 		}
 	}
 }
 
+var recoveryCheck = verify.Check{
+	Name:      "recovers-without-restart",
+	Statement: "After each fault the system delivers again, and nobody has restarted its processes.",
+	Run:       checkRecovery,
+}
+
 // checkRecovery allows recoveryBound for the first delivery after a fault, or the time until the
 // next one.
-func checkRecovery(c *checking) {
-	measureRecovery(c)
-	injected := injectedFaults(c.History)
-	c.looked(len(injected))
-	delivered := deliveries(c.History)
+func checkRecovery(e *verify.Evidence, r *verify.Report) {
+	measureRecovery(e, r)
+	injected := injectedFaults(e.History)
+	r.Looked(len(injected))
+	delivered := deliveries(e.History)
 	for i, f := range injected {
 		until := f.End + int64(recoveryBound)
 		if i+1 < len(injected) {
 			until = injected[i+1].Start
 		}
 		if _, ok := firstIn(delivered, f.End, until); !ok {
-			c.missedAfter(f, f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
-				f.Name, f.Target, sinceStart(c.History, f.End), time.Duration(until-f.End).Seconds()))
-		} else if n := undeliveredSince(c.Evidence, f.End); n > 0 { // what was delivered was already on its way
-			c.slowed(evidence.Span{From: f.End, To: c.End}, "", fmt.Sprintf("%s on %s ended at %s, and none of the %d emails that were confirmed after it was delivered",
-				f.Name, f.Target, sinceStart(c.History, f.End), n))
+			missedAfter(e, r, f, f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
+				f.Name, f.Target, sinceStart(e.History, f.End), time.Duration(until-f.End).Seconds()))
+		} else if n := undeliveredSince(e, f.End); n > 0 { // what was delivered was already on its way
+			r.Slowed(evidence.Span{From: f.End, To: e.End}, "", "%s on %s ended at %s, and none of the %d emails that were confirmed after it was delivered",
+				f.Name, f.Target, sinceStart(e.History, f.End), n)
 		}
 	}
 	starts := map[string]int{}
-	for _, p := range c.Processes {
-		if c.Final != nil && p.At > c.Final.At {
+	for _, p := range e.Processes {
+		if e.Final != nil && p.At > e.Final.At {
 			continue // the run is over, and the system is being stopped
 		}
 		switch {
-		case p.Event == "started" && !affectsProcess(c.Faults, p.Name):
+		case p.Event == "started" && !affectsProcess(e.Faults, p.Name):
 			if starts[p.Name]++; starts[p.Name] > 1 {
-				c.breach("", fmt.Sprintf("%s was started again at %s", p.Name, sinceStart(c.History, p.At)))
+				r.Breach("", "%s was started again at %s", p.Name, sinceStart(e.History, p.At))
 			}
-		case p.Event == "exited" && !affectsProcess(c.Faults, p.Name):
-			c.breach("", fmt.Sprintf("%s ended by itself at %s: %s", p.Name, sinceStart(c.History, p.At), p.Detail))
+		case p.Event == "exited" && !affectsProcess(e.Faults, p.Name):
+			r.Breach("", "%s ended by itself at %s: %s", p.Name, sinceStart(e.History, p.At), p.Detail)
 		}
 	}
 }
@@ -144,65 +156,71 @@ func affectsProcess(all []evidence.Fault, name string) bool {
 	return slices.ContainsFunc(all, func(f evidence.Fault) bool { return f.ActsOn(name) })
 }
 
-func checkReadiness(c *checking) {
+var readinessCheck = verify.Check{
+	Name:      "readiness-follows-outage",
+	Statement: "A process names a failing check in /readyz while it cannot do its work, and none when it can.",
+	Run:       checkReadiness,
+}
+
+func checkReadiness(e *verify.Evidence, r *verify.Report) {
 	last := map[string]evidence.Process{}
 	looked := 0
-	for _, p := range c.Processes {
+	for _, p := range e.Processes {
 		if p.Event == "ready" || p.Event == "unready" {
 			last[p.Name] = p
 			looked++
 		}
 	}
-	c.looked(looked)
+	r.Looked(looked)
 	for process, p := range last {
-		if p.Event == "unready" && !c.LeftBroken() {
-			c.missed(p.At, c.End, fmt.Sprintf("%s was not ready at the end: %s", process, p.Detail))
+		if p.Event == "unready" && !e.LeftBroken() {
+			r.Missed(p.At, e.End, "", "%s was not ready at the end: %s", process, p.Detail)
 		}
 	}
-	for _, f := range injectedFaults(c.History) {
+	for _, f := range injectedFaults(e.History) {
 		if k, _ := faults.Find(faults.BuiltIn, f.Name); !k.Unready {
 			continue
 		}
-		seen := slices.ContainsFunc(c.Processes, func(p evidence.Process) bool {
+		seen := slices.ContainsFunc(e.Processes, func(p evidence.Process) bool {
 			return p.Event == "unready" && p.At >= f.Start && p.At <= f.End+int64(time.Second)
 		})
 		if !seen {
-			c.missed(f.Start, f.End+int64(time.Second), fmt.Sprintf("every process reported that it was ready during %s on %s", f.Name, f.Target))
+			r.Missed(f.Start, f.End+int64(time.Second), "", "every process reported that it was ready during %s on %s", f.Name, f.Target)
 		}
 	}
 }
 
 // measureRecovery measures the longest gap without a delivery around each fault, and what was
 // published or delivered again.
-func measureRecovery(c *checking) {
-	injected, delivered := injectedFaults(c.History), deliveries(c.History)
+func measureRecovery(e *verify.Evidence, r *verify.Report) {
+	injected, delivered := injectedFaults(e.History), deliveries(e.History)
 	for i, f := range injected {
-		until := c.End
+		until := e.End
 		if i+1 < len(injected) {
 			until = injected[i+1].Start
 		}
-		c.measure("longest gap without a delivery, "+f.Name, longestGap(delivered, f.Start, until).Seconds(), "s",
+		r.Measure("longest gap without a delivery, "+f.Name, longestGap(delivered, f.Start, until).Seconds(), "s",
 			fmt.Sprintf("the fault lasted %.1f s", time.Duration(f.End-f.Start).Seconds()))
 		if at, ok := firstIn(delivered, f.End, until); ok {
-			c.measure("first delivery after "+f.Name, time.Duration(at-f.End).Seconds(), "s", "from the end of the fault")
+			r.Measure("first delivery after "+f.Name, time.Duration(at-f.End).Seconds(), "s", "from the end of the fault")
 		}
 	}
 	var again, recovered float64
-	if c.Final == nil {
+	if e.Final == nil {
 		return
 	}
-	for counter, n := range c.Final.Counters {
+	for counter, n := range e.Final.Counters {
 		if strings.Contains(counter, "deliveries_total") && strings.Contains(counter, `redelivered="true"`) {
 			again += n
 		}
 		if strings.Contains(counter, "rescue") && n > 0 {
 			recovered += n
-			c.measure("recovered: "+counter, n, "", "")
+			r.Measure("recovered: "+counter, n, "", "")
 		}
 	}
-	c.measure("events in the topic more than once", float64(topicRepeats(c.History)), "", "published again since an answer did not come")
-	c.measure("redeliveries", again, "", "marked as such by the broker")
-	c.measure("recovered by the sweeper", recovered, "", "")
+	r.Measure("events in the topic more than once", float64(topicRepeats(e.History)), "", "published again since an answer did not come")
+	r.Measure("redeliveries", again, "", "marked as such by the broker")
+	r.Measure("recovered by the sweeper", recovered, "", "")
 }
 
 // topicRepeats counts the records of the topic that repeat an event.

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -119,7 +118,7 @@ func TestAFaultOfAProcessExplainsItsEnd(t *testing.T) {
 // A gap counts to the fault in whose time it lies.
 func TestGapsAreMeasured(t *testing.T) {
 	t.Parallel()
-	var own runner.Findings
+	var own verify.Figures
 	runChecks(infraRun(), &own, "recovers-without-restart")
 	first, ok := measurement(&own, "longest gap without a delivery, postgres-killed")
 	require.True(t, ok)

@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -124,26 +123,32 @@ func handover() runner.Scenario {
 	return s
 }
 
-func checkPeerTakesOver(c *checking) {
-	for _, f := range injectedFaults(c.History) {
+var peerTakesOverCheck = verify.Check{
+	Name:      peerTakesOver,
+	Statement: "While one of two instances is stopped or lacks a server, each ticket is delivered and reported: within 10 s after a clean stop, and otherwise within a minute. A cancellation stops a reminder that is due later than that.",
+	Run:       checkPeerTakesOver,
+}
+
+func checkPeerTakesOver(e *verify.Evidence, r *verify.Report) {
+	for _, f := range injectedFaults(e.History) {
 		var longest time.Duration
-		for _, key := range c.Keys {
-			m := c.Mails[key]
+		for _, key := range e.Keys {
+			m := e.Mails[key]
 			switch request := runner.FirstAcknowledged(m); {
 			case request == nil:
 			case request.Name == evidence.OpNotify:
-				checkReminderIsStopped(c, f, m)
+				checkReminderIsStopped(r, f, m)
 			case request.Call >= f.Start:
-				longest = max(longest, checkTicketIsTakenOver(c, f, m, request.Return))
+				longest = max(longest, checkTicketIsTakenOver(r, f, m, request.Return))
 			}
 		}
-		c.measure("longest wait of a ticket", longest.Seconds(), "s", "from its confirmation to the mail server, during "+f.Name)
+		r.Measure("longest wait of a ticket", longest.Seconds(), "s", "from its confirmation to the mail server, during "+f.Name)
 	}
 }
 
 // checkTicketIsTakenOver returns how long the ticket has waited during the fault.
-func checkTicketIsTakenOver(c *checking, f evidence.Fault, m *verify.Mail, confirmed int64) time.Duration {
-	c.looked(1)
+func checkTicketIsTakenOver(r *verify.Report, f evidence.Fault, m *verify.Mail, confirmed int64) time.Duration {
+	r.Looked(1)
 	limit := handoverLimit(f.Name)
 	deadline := confirmed + int64(limit)
 	arrived := acceptedAt(m)
@@ -153,25 +158,25 @@ func checkTicketIsTakenOver(c *checking, f evidence.Fault, m *verify.Mail, confi
 	switch {
 	case arrived == 0 || arrived > f.End:
 		arrived = f.End
-		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket was not delivered during %s on %s", f.Name, f.Target))
+		r.Missed(confirmed, deadline, m.Key, "the ticket was not delivered during %s on %s", f.Name, f.Target)
 	case arrived > deadline:
-		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket waited for %.1f s, and the limit is %s", runner.Seconds(arrived-confirmed), limit))
+		r.Missed(confirmed, deadline, m.Key, "the ticket waited for %.1f s, and the limit is %s", runner.Seconds(arrived-confirmed), limit)
 	case isReportedLate:
-		c.missedFor(m.Key, confirmed, deadline, fmt.Sprintf("the ticket was delivered, and still reported as pending %s after its confirmation", limit))
+		r.Missed(confirmed, deadline, m.Key, "the ticket was delivered, and still reported as pending %s after its confirmation", limit)
 	}
 	return time.Duration(arrived - confirmed)
 }
 
-func checkReminderIsStopped(c *checking, f evidence.Fault, m *verify.Mail) {
-	c.looked(1)
+func checkReminderIsStopped(r *verify.Report, f evidence.Fault, m *verify.Mail) {
+	r.Looked(1)
 	arrived := acceptedAt(m)
 	i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return runner.Deed(o.Name) == runner.Cancel && o.Outcome == evidence.OpOK })
 	switch {
 	case arrived == 0:
 	case i < 0 || arrived < m.Ops[i].Return+int64(handoverLimit(f.Name)):
-		c.find(verify.Invalid, m.Key, "the booking was not cancelled early enough before its reminder")
+		r.Find(verify.Invalid, m.Key, "the booking was not cancelled early enough before its reminder")
 	default:
 		cancelled := m.Ops[i].Return
-		c.missedFor(m.Key, cancelled, arrived, fmt.Sprintf("the reminder was sent %.1f s after its booking was cancelled", runner.Seconds(arrived-cancelled)))
+		r.Missed(cancelled, arrived, m.Key, "the reminder was sent %.1f s after its booking was cancelled", runner.Seconds(arrived-cancelled))
 	}
 }

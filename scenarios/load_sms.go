@@ -105,33 +105,39 @@ const (
 	smsKilled     = "SMS with the provider at a kill"
 )
 
-func checkSMSTakePart(c *checking) {
+var smsTakePartCheck = verify.Check{
+	Name:      smsTakePart,
+	Statement: fmt.Sprintf("At least %d tickets also go by SMS. Where notifyd is killed, %d of them are with the provider at that moment.", leastSMS, leastKilledSMS),
+	Run:       checkSMSTakePart,
+}
+
+func checkSMSTakePart(e *verify.Evidence, r *verify.Report) {
 	var asked, delivered, duplicates, dead, attempts, killed int
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		if !m.SMS() || !m.Confirmed() {
 			continue
 		}
 		asked, attempts, dead = asked+1, attempts+len(m.Attempts), dead+btoi(m.State() == "dead")
 		delivered, duplicates = delivered+btoi(m.Delivered()), duplicates+max(0, len(m.Copies())-1)
 		killed += btoi(slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool {
-			return a.PeerGone && slices.ContainsFunc(c.Processes, func(p evidence.Process) bool { return p.Event == "killed" && p.At >= a.From && p.At <= a.To })
+			return a.PeerGone && slices.ContainsFunc(e.Processes, func(p evidence.Process) bool { return p.Event == "killed" && p.At >= a.From && p.At <= a.To })
 		}))
 	}
-	c.looked(asked)
-	c.measure(smsAsked, float64(asked), "", "")
-	c.measure(smsDelivered, float64(delivered), "", "")
-	c.measure(smsDuplicates, float64(duplicates), "", "")
-	c.measure(smsDead, float64(dead), "", "")
-	c.measure(smsAttempts, float64(attempts)/float64(max(asked, 1)), "", "")
+	r.Looked(asked)
+	r.Measure(smsAsked, float64(asked), "", "")
+	r.Measure(smsDelivered, float64(delivered), "", "")
+	r.Measure(smsDuplicates, float64(duplicates), "", "")
+	r.Measure(smsDead, float64(dead), "", "")
+	r.Measure(smsAttempts, float64(attempts)/float64(max(asked, 1)), "", "")
 	if asked < leastSMS {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d SMS were asked for, the minimum is %d", asked, leastSMS))
+		r.Find(verify.Invalid, "", "%d SMS were asked for, the minimum is %d", asked, leastSMS)
 	}
-	if !slices.ContainsFunc(c.Faults, func(f evidence.Fault) bool { return f.Name == faultSMSLate }) {
+	if !slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return f.Name == faultSMSLate }) {
 		return
 	}
-	if c.measure(smsKilled, float64(killed), "", ""); killed < leastKilledSMS {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d SMS were with the provider when their process was killed, the minimum is %d", killed, leastKilledSMS))
+	if r.Measure(smsKilled, float64(killed), "", ""); killed < leastKilledSMS {
+		r.Find(verify.Invalid, "", "%d SMS were with the provider when their process was killed, the minimum is %d", killed, leastKilledSMS)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify"
 )
 
 // malformedEvents is TRAP-2-5 and TRAP-2-6: on both topics and in every queue is something that no
@@ -48,24 +49,30 @@ func malformedEvents() runner.Scenario {
 // malformedCount is how many mail events and messages are malformed, and half the number of the events.
 const malformedCount = 30
 
-func checkMalformedEvents(c *checking) {
+var malformedEventsCheck = verify.Check{
+	Name:      "parked-and-alerted",
+	Statement: "Each malformed event has one alert, which names its place in the topic. Each malformed message is a dead letter.",
+	Run:       checkMalformedEvents,
+}
+
+func checkMalformedEvents(e *verify.Evidence, r *verify.Report) {
 	events, messages := 2*malformedCount, malformedCount
-	c.looked(events + messages)
+	r.Looked(events + messages)
 	seen := map[string]int{}
-	for _, a := range c.Final.Alerts {
+	for _, a := range e.Final.Alerts {
 		if a.Kind == "event-parked" {
 			seen[a.Key]++
 		}
 	}
 	if len(seen) != events {
-		c.wrongCount("malformed-events", len(seen), events, fmt.Sprintf("%d of %d malformed events have an alert", len(seen), events))
+		wrongCount(e, r, "malformed-events", len(seen), events, fmt.Sprintf("%d of %d malformed events have an alert", len(seen), events))
 	}
 	for place, n := range seen {
 		if n > 1 {
-			c.slowed(c.Lifetime(""), "", fmt.Sprintf("the record at %s was alerted %d times", place, n))
+			r.Slowed(e.Lifetime(""), "", "the record at %s was alerted %d times", place, n)
 		}
 	}
-	if deadLetters := len(c.Final.DLQ); deadLetters != messages {
-		c.wrongCount("malformed-events", deadLetters, messages, fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
+	if deadLetters := len(e.Final.DLQ); deadLetters != messages {
+		wrongCount(e, r, "malformed-events", deadLetters, messages, fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
 	}
 }

@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"fmt"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -38,21 +37,27 @@ func offsetReset() runner.Scenario {
 
 const duplicatesCounter = `notifyd_bridge_events_total{result="duplicate"}`
 
-func checkOffsetReset(c *checking) {
+var offsetResetCheck = verify.Check{
+	Name:      "absorbed",
+	Statement: "An event that arrives again is found by its key and changes nothing.",
+	Run:       checkOffsetReset,
+}
+
+func checkOffsetReset(e *verify.Evidence, r *verify.Report) {
 	again := 0
-	for _, f := range c.Faults {
+	for _, f := range e.Faults {
 		if f.Name == "rewind" {
 			again = f.Count
 		}
 	}
-	absorbed := c.Final.Counters[duplicatesCounter]
-	c.looked(again)
-	c.measure("events that came again", float64(again), "", "")
-	c.measure("of those, recognised as duplicates", absorbed, "", "")
+	absorbed := e.Final.Counters[duplicatesCounter]
+	r.Looked(again)
+	r.Measure("events that came again", float64(again), "", "")
+	r.Measure("of those, recognised as duplicates", absorbed, "", "")
 	switch {
 	case again < 200:
-		c.find(verify.Invalid, "", fmt.Sprintf("only %d events came again, the minimum is 200", again))
+		r.Find(verify.Invalid, "", "only %d events came again, the minimum is 200", again)
 	case absorbed < float64(again):
-		c.behind("", fmt.Sprintf("%d events came again, %.0f were found to be duplicates", again, absorbed))
+		r.Behind("", "%d events came again, %.0f were found to be duplicates", again, absorbed)
 	}
 }

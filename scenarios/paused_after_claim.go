@@ -128,23 +128,29 @@ func pauseUntilResent(ctx context.Context, env *runner.Env, target crashable) (k
 	return nil, ctx.Err()
 }
 
+var takenRowGetsNoDotCheck = verify.Check{
+	Name:      takenRowGetsNoDot,
+	Statement: "A worker that was resumed within its lease, after the log reader had taken its row, closes the session without the dot: the email has one copy.",
+	Run:       checkTakenRowGetsNoDot,
+}
+
 // checkTakenRowGetsNoDot needs a resumed worker that got as far as its 354, or the run has not tested the rule.
-func checkTakenRowGetsNoDot(c *checking) {
+func checkTakenRowGetsNoDot(e *verify.Evidence, r *verify.Report) {
 	hasStoppedBeforeDot := false
-	for _, f := range c.Faults {
+	for _, f := range e.Faults {
 		if f.Name != faultPausedAfterClaim {
 			continue
 		}
 		for _, key := range f.Keys {
-			m := c.Mails[key]
+			m := e.Mails[key]
 			isTaken := func(tr verify.Transition) bool { return tr.From == "SENDING" && tr.To == "PENDING" }
 			if m == nil || !slices.ContainsFunc(m.Transitions, isTaken) {
-				c.find(verify.Invalid, key, "it was sent again, but the log reader has not taken its row from a running lease")
+				r.Find(verify.Invalid, key, "it was sent again, but the log reader has not taken its row from a running lease")
 				continue
 			}
-			c.looked(1)
+			r.Looked(1)
 			if copies := len(m.Copies()); copies != 1 {
-				c.wrongCopies(key, copies == 0, fmt.Sprintf("%d copies were stored; its worker was resumed after the log reader had taken its row", copies))
+				wrongCopies(e, r, key, copies == 0, fmt.Sprintf("%d copies were stored; its worker was resumed after the log reader had taken its row", copies))
 			}
 			// A small body waits for the same check as its dot.
 			endsBeforeDot := func(a *evidence.Attempt) bool { return (a.Stage == "data" || a.Stage == "body") && a.DotAt == 0 }
@@ -153,7 +159,7 @@ func checkTakenRowGetsNoDot(c *checking) {
 			}
 		}
 	}
-	if !hasStoppedBeforeDot && len(c.out.Findings) == 0 {
-		c.find(verify.Invalid, "", "no resumed worker has begun to write its email")
+	if !hasStoppedBeforeDot && !r.HasFindings() {
+		r.Find(verify.Invalid, "", "no resumed worker has begun to write its email")
 	}
 }

@@ -80,16 +80,22 @@ const (
 	attemptsTemporary = "attempts per email with a temporary error"
 )
 
+var permanentErrorsCheck = verify.Check{
+	Name:      deadAtOnce,
+	Statement: "An email with a permanent error is tried exactly once, then it is DEAD with its dead letter and an alert. It never waits in a retry queue (AC5).",
+	Run:       checkPermanentErrors,
+}
+
 // checkPermanentErrors is AC5, by the evidence of each email: attempts in the ledger,
 // claims and states in the log, dead letters and alerts at the end.
-func checkPermanentErrors(c *checking) {
-	refused, claims := checkResponses(c, true)
-	checkRetryQueues(c)
-	c.measure("emails with a permanent error", float64(refused), "", "")
-	c.measure(attemptsPermanent, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
+func checkPermanentErrors(e *verify.Evidence, r *verify.Report) {
+	refused, claims := checkResponses(e, r, true)
+	checkRetryQueues(e, r)
+	r.Measure("emails with a permanent error", float64(refused), "", "")
+	r.Measure(attemptsPermanent, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
 	var waits []float64
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		f, ok := responseOf(recipientOf(m))
 		if !ok || !f.permanent() || !m.Confirmed() {
 			continue
@@ -100,22 +106,28 @@ func checkPermanentErrors(c *checking) {
 	}
 	if len(waits) > 0 {
 		slices.Sort(waits)
-		c.measure(deadLetterDelay, percentile.Of(waits, 0.95), "ms", fmt.Sprintf("the shortest retry delay is %s", slices.Min(c.Meta.RetryDelays)))
+		r.Measure(deadLetterDelay, percentile.Of(waits, 0.95), "ms", fmt.Sprintf("the shortest retry delay is %s", slices.Min(e.Meta.RetryDelays)))
 	}
 }
 
-func checkTemporaryErrors(c *checking) {
-	refused, claims := checkResponses(c, false)
-	c.measure("emails with a temporary error", float64(refused), "", "")
-	c.measure(attemptsTemporary, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
+var temporaryErrorsCheck = verify.Check{
+	Name:      stillTried,
+	Statement: "An email with a temporary error is tried again after its delay. It is delivered if the mail server accepts it. Otherwise it is DEAD after exactly the configured attempts (AC4).",
+	Run:       checkTemporaryErrors,
+}
+
+func checkTemporaryErrors(e *verify.Evidence, r *verify.Report) {
+	refused, claims := checkResponses(e, r, false)
+	r.Measure("emails with a temporary error", float64(refused), "", "")
+	r.Measure(attemptsTemporary, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
 }
 
 // checkResponses compares each email with what the server's response must lead to. It
 // returns how many emails the server refused, and how often they were claimed.
-func checkResponses(c *checking, permanent bool) (refused, claims int) {
+func checkResponses(e *verify.Evidence, r *verify.Report, permanent bool) (refused, claims int) {
 	seen := map[string]bool{}
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		f, ok := responseOf(recipientOf(m))
 		if !ok || f.permanent() != permanent {
 			continue
@@ -123,36 +135,36 @@ func checkResponses(c *checking, permanent bool) (refused, claims int) {
 		seen[f.name] = true
 		claimed := 0
 		if m.Confirmed() {
-			claimed = checkResponse(c, m, f)
+			claimed = checkResponse(e, r, m, f)
 		}
 		if !f.sms && (f.code != 0 || f.forms != nil) {
 			refused++
 			claims += claimed
 		}
 	}
-	c.looked(refused)
+	r.Looked(refused)
 	kinds := responses()
-	if c.Meta.Params[evidence.ParamSMSPolicy] != "" {
+	if e.Meta.Params[evidence.ParamSMSPolicy] != "" {
 		kinds = append(kinds, smsResponses()...)
 	}
 	for _, f := range kinds {
 		if f.permanent() == permanent && !seen[f.name] {
-			c.find(verify.Invalid, "", fmt.Sprintf("no email of kind %s was confirmed", f.name))
+			r.Find(verify.Invalid, "", "no email of kind %s was confirmed", f.name)
 		}
 	}
 	return refused, claims
 }
 
 // checkResponse compares one email with what it must be, and returns how often it was claimed.
-func checkResponse(c *checking, m *verify.Mail, f response) (claimed int) {
-	seen, claims := f.attempts(c.Meta.MaxAttempts)
+func checkResponse(e *verify.Evidence, r *verify.Report, m *verify.Mail, f response) (claimed int) {
+	seen, claims := f.attempts(e.Meta.MaxAttempts)
 	differs := func(behind bool, format string, args ...any) {
 		text := f.name + ": " + fmt.Sprintf(format, args...)
-		if len(m.Attempts) <= seen && c.outlastedFaults(m) {
-			c.find(verify.Invalid, m.Key, text)
+		if len(m.Attempts) <= seen && outlastedFaults(e, m) {
+			r.Find(verify.Invalid, m.Key, "%s", text)
 			return
 		}
-		c.behindOrSlowed(behind, m.Key, text)
+		behindOrSlowed(e, r, behind, m.Key, text)
 	}
 	if n := len(m.Attempts); n != seen {
 		differs(n < seen, "the server saw %d attempts, %d are right", n, seen)
@@ -202,27 +214,27 @@ func untilDeadLetter(m *verify.Mail) (float64, bool) {
 
 // checkRetryQueues compares the messages in retry queues with the temporary errors: a permanent error
 // that went through a retry queue would add to them.
-func checkRetryQueues(c *checking) {
+func checkRetryQueues(e *verify.Evidence, r *verify.Report) {
 	const slack = 1.1 // one that comes back before the row is due goes round again
 	var published float64
-	for name, n := range c.Final.Counters {
+	for name, n := range e.Final.Counters {
 		if strings.Contains(name, "retry_publishes_total") {
 			published += n
 		}
 	}
 	due := 0
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		for i := range m.Transitions {
 			tr := &m.Transitions[i]
 			due += btoi(tr.To == "FAILED" && tr.From == "SENDING" && !tr.Recalled)
 		}
 	}
-	c.measure("messages through the retry queues", published, "", fmt.Sprintf("for %d refusals that ask for one", due))
+	r.Measure("messages through the retry queues", published, "", fmt.Sprintf("for %d refusals that ask for one", due))
 	switch {
 	case published == 0 || due == 0:
-		c.find(verify.Invalid, "", "the system counted no message through its retry queues")
+		r.Find(verify.Invalid, "", "the system counted no message through its retry queues")
 	case published > slack*float64(due):
-		c.slowed(c.Lifetime(""), "", fmt.Sprintf("%.0f messages went through the retry queues for %d refusals that ask for one", published, due))
+		r.Slowed(e.Lifetime(""), "", "%.0f messages went through the retry queues for %d refusals that ask for one", published, due)
 	}
 }

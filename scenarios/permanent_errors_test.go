@@ -203,7 +203,7 @@ func TestAFurtherClaimOfAPermanentErrorFailsOnlyOnAQuietMachine(t *testing.T) {
 		h.End = max(h.End, int64(time.Minute))
 		h.Machine = []evidence.Machine{{At: h.End, Seconds: 6.1, Cores: 2, Stall: stall}}
 		for _, check := range []string{deadAtOnce, stillTried} {
-			found := runChecks(h, &runner.Findings{}, check)
+			found := runChecks(h, &verify.Figures{}, check)
 			require.NotEmpty(t, found, check)
 			for _, f := range found {
 				require.Equal(t, want, f.Verdict, f.Text)

@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify"
 	"mailproof/loadgen"
 )
 
@@ -85,39 +86,51 @@ func failoverTime(name, title, fault string, limit time.Duration) runner.Scenari
 	return s
 }
 
-func checkFailsOverAndReturns(c *checking) {
-	for _, f := range c.Faults {
+var failsOverAndReturnsCheck = verify.Check{
+	Name:      failsOverAndReturns,
+	Statement: "The backup carries emails while the primary provider is down, and the primary carries new ones afterwards.",
+	Run:       checkFailsOverAndReturns,
+}
+
+func checkFailsOverAndReturns(e *verify.Evidence, r *verify.Report) {
+	for _, f := range e.Faults {
 		for _, outage := range f.Refused {
 			byBackup, afterwards := 0, 0
-			for _, a := range c.Attempts {
-				if m := c.Mails[a.Key]; a.Stored && m != nil && m.Confirmed() {
+			for _, a := range e.Attempts {
+				if m := e.Mails[a.Key]; a.Stored && m != nil && m.Confirmed() {
 					byBackup += btoi(a.Backup && a.From > outage.From && a.From < outage.To)
 					afterwards += btoi(!a.Backup && m.Ops[0].Call > outage.To)
 				}
 			}
-			c.measure("emails through the backup during the outage", float64(byBackup), "", fmt.Sprintf("and %d new ones through the primary afterwards", afterwards))
-			if c.looked(len(c.Attempts)); byBackup == 0 {
-				c.missed(outage.From, outage.To, "the backup carried no email while the primary was down")
+			r.Measure("emails through the backup during the outage", float64(byBackup), "", fmt.Sprintf("and %d new ones through the primary afterwards", afterwards))
+			if r.Looked(len(e.Attempts)); byBackup == 0 {
+				r.Missed(outage.From, outage.To, "", "the backup carried no email while the primary was down")
 			}
 			if afterwards == 0 {
-				c.missedAfter(f, outage.To, c.End, fmt.Sprintf("the primary carried no new email within %s of its return", returnLimit))
+				missedAfter(e, r, f, outage.To, e.End, fmt.Sprintf("the primary carried no new email within %s of its return", returnLimit))
 			}
 		}
 	}
 }
 
-func checkFailsOverInTime(c *checking) {
-	for _, f := range c.Faults {
-		for _, s := range samplesOf(c.Evidence) {
+var failsOverInTimeCheck = verify.Check{
+	Name:      failsOverInTime,
+	Statement: fmt.Sprintf("While the primary provider is down, each email arrives within %s. The first one has %s if the provider is silent.", failoverLimit, silentLimit),
+	Run:       checkFailsOverInTime,
+}
+
+func checkFailsOverInTime(e *verify.Evidence, r *verify.Report) {
+	for _, f := range e.Faults {
+		for _, s := range samplesOf(e) {
 			into, took, limit := time.Duration(s.Intended-f.Start), s.Since(s.Accepted), failoverLimit
 			if f.Name == faultProviderSilent && into < silentLimit {
 				limit = silentLimit
 			}
-			if c.looked(1); into > 0 && took != loadgen.Never {
-				c.measure(fmt.Sprintf("email requested %.0f s into the outage", into.Seconds()), loadgen.Milliseconds(took), "ms", "until a provider had it")
+			if r.Looked(1); into > 0 && took != loadgen.Never {
+				r.Measure(fmt.Sprintf("email requested %.0f s into the outage", into.Seconds()), loadgen.Milliseconds(took), "ms", "until a provider had it")
 			}
 			if into > 0 && took > limit {
-				c.missedFor(s.Key, s.Intended, s.Intended+int64(limit), fmt.Sprintf("no provider had it within %s", limit))
+				r.Missed(s.Intended, s.Intended+int64(limit), s.Key, "no provider had it within %s", limit)
 			}
 		}
 	}

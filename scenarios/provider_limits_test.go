@@ -10,7 +10,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/runner"
 	"mailproof/harness/verify"
 )
 
@@ -81,7 +80,7 @@ func TestARunUnderALimitIsEvaluatedByWhatTheMailServerSaw(t *testing.T) {
 func TestTheReportGetsTheP95ThatHasTheLimit(t *testing.T) {
 	t.Parallel()
 	run := limitedRun{limit: faults.ProviderRate, refused: 5, ticket: time.Second, marketing: 200, status: "FAILED", attempts: "0", alerts: 1}
-	var findings runner.Findings
+	var findings verify.Figures
 	require.Empty(t, runChecks(run.history(), &findings, ticketsUnderLimit))
 	require.NotNil(t, findings.P95)
 	require.Equal(t, "under the provider's limit", findings.P95.Only)

@@ -2,7 +2,6 @@ package scenarios
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify"
 )
 
 const (
@@ -45,31 +45,37 @@ func carriedOn(ctx context.Context, env *runner.Env) error {
 	})
 }
 
-func checkOutlivesLeader(c *checking) {
+var outlivesLeaderCheck = verify.Check{
+	Name:      "outlives-leader",
+	Statement: "The tickets' queue works without the node that led it: emails that are confirmed during the outage are delivered during the outage.",
+	Run:       checkOutlivesLeader,
+}
+
+func checkOutlivesLeader(e *verify.Evidence, r *verify.Report) {
 	confirmed := map[string]int64{}
-	for _, op := range c.Ops {
+	for _, op := range e.Ops {
 		if op.Name == "confirm" {
 			confirmed[op.Key] = max(confirmed[op.Key], op.Call)
 		}
 	}
 	meanwhile := func(f evidence.Fault) (n int) {
-		for _, a := range c.Attempts {
+		for _, a := range e.Attempts {
 			if at, ok := confirmed[a.Key]; ok && a.Stored && at >= f.Start && a.DotAt <= f.End {
 				n++
 			}
 		}
 		return n
 	}
-	gone := slices.DeleteFunc(slices.Clone(c.Faults), func(f evidence.Fault) bool {
+	gone := slices.DeleteFunc(slices.Clone(e.Faults), func(f evidence.Fault) bool {
 		return f.Name != faultLeaderKilled && f.Name != faultLeaderCutOff
 	})
-	c.looked(len(gone))
+	r.Looked(len(gone))
 	for _, f := range gone {
 		if n := meanwhile(f); n == 0 {
-			c.missed(f.Start, f.End, fmt.Sprintf("no email that was confirmed after %s had begun was delivered in the %.1f s until it ended",
-				f.Name, time.Duration(f.End-f.Start).Seconds()))
+			r.Missed(f.Start, f.End, "", "no email that was confirmed after %s had begun was delivered in the %.1f s until it ended",
+				f.Name, time.Duration(f.End-f.Start).Seconds())
 		} else {
-			c.measure("confirmed and delivered during "+f.Name, float64(n), "", "")
+			r.Measure("confirmed and delivered during "+f.Name, float64(n), "", "")
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets"
+	"mailproof/harness/verify"
 )
 
 const (
@@ -242,9 +243,15 @@ func (i *randomInputs) Witness(ctx context.Context) (faults.Witness, error) {
 	return i.Inputs.Witness(ctx)
 }
 
-func checkGrowth(c *checking) {
-	for _, f := range c.Faults {
-		c.looked(f.Count)
+var growthCheck = verify.Check{
+	Name:      growthBound,
+	Statement: "Memory, goroutines and open files of the services do not grow with the random input.",
+	Run:       checkGrowth,
+}
+
+func checkGrowth(e *verify.Evidence, r *verify.Report) {
+	for _, f := range e.Faults {
+		r.Looked(f.Count)
 	}
 }
 

@@ -21,22 +21,28 @@ func reconcileLog() runner.Scenario {
 	return s
 }
 
-func checkReconciled(c *checking) {
+var reconciledCheck = verify.Check{
+	Name:      "unknown-is-resolved",
+	Statement: "An email that the server stored and that became UNKNOWN is found in the server's log and ends SENT.",
+	Run:       checkReconciled,
+}
+
+func checkReconciled(e *verify.Evidence, r *verify.Report) {
 	columns := verify.DefaultColumns().Mails
 	became := map[string]bool{}
-	for _, ch := range c.Changes {
+	for _, ch := range e.Changes {
 		if ch.Table == columns.Table && ch.New[columns.Status] == "UNKNOWN" {
 			became[fmt.Sprint(ch.New[columns.Key])] = true
 		}
 	}
-	c.looked(len(became))
-	for _, row := range c.Final.Rows {
+	r.Looked(len(became))
+	for _, row := range e.Final.Rows {
 		if row.State != "sent" {
-			c.behindOrSlowed(runner.IsUnfinished(row.State) || row.State == "unknown", row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
+			behindOrSlowed(e, r, runner.IsUnfinished(row.State) || row.State == "unknown", row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
 		}
 	}
 	if len(became) == 0 {
-		c.find(verify.Invalid, "", "at least one email becomes UNKNOWN; none did")
+		r.Find(verify.Invalid, "", "at least one email becomes UNKNOWN; none did")
 	}
-	c.measure("emails that were UNKNOWN", float64(len(became)), "", "")
+	r.Measure("emails that were UNKNOWN", float64(len(became)), "", "")
 }

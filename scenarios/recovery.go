@@ -20,6 +20,7 @@ import (
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets"
+	"mailproof/harness/verify"
 )
 
 const recoveryName, faultDataLost, groupSize = "recovery", "data-lost", 3
@@ -78,18 +79,24 @@ func recovery() runner.Scenario {
 	return s
 }
 
-func checkRecoveryAsPromised(c *checking) {
-	for _, key := range c.Keys {
-		if m := c.Mails[key]; m.Confirmed() && len(c.Faults) == 1 && c.Faults[0].Witness != "" { // else the run is invalid
-			c.looked(1)
+var recoveryAsPromisedCheck = verify.Check{
+	Name:      "recovery-as-promised",
+	Statement: "After the manual's recovery steps, every ticket has arrived. Only the emails that the manual names arrive twice, or although they were cancelled.",
+	Run:       checkRecoveryAsPromised,
+}
+
+func checkRecoveryAsPromised(e *verify.Evidence, r *verify.Report) {
+	for _, key := range e.Keys {
+		if m := e.Mails[key]; m.Confirmed() && len(e.Faults) == 1 && e.Faults[0].Witness != "" { // else the run is invalid
+			r.Looked(1)
 			copies, minCopies := len(m.Copies()), btoi(!m.MayBeCancelled())
-			maxCopies := minCopies + btoi(slices.Contains(c.Faults[0].Keys, key))
+			maxCopies := minCopies + btoi(slices.Contains(e.Faults[0].Keys, key))
 			if copies < minCopies || copies > maxCopies {
 				text := fmt.Sprintf("the recipient has %d copies, and the manual promises %d to %d", copies, minCopies, maxCopies)
 				if copies < minCopies {
-					c.behind(key, text)
+					r.Behind(key, "%s", text)
 				} else {
-					c.slowed(c.Resent(key), key, text)
+					r.Slowed(e.Resent(key), key, "%s", text)
 				}
 			}
 		}

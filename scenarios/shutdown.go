@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -29,23 +28,29 @@ func shutdown() runner.Scenario {
 	return s
 }
 
-func checkShutdown(c *checking) {
-	attempts := c.attemptsUnder(faultDrained, func(evidence.Attempt) bool { return true })
+var shutdownCheck = verify.Check{
+	Name:      "shutdown-finishes-attempts",
+	Statement: "An email that is being sent when its process is asked to stop is finished, and not tried again.",
+	Run:       checkShutdown,
+}
+
+func checkShutdown(e *verify.Evidence, r *verify.Report) {
+	attempts := attemptsUnder(e, faultDrained, func(evidence.Attempt) bool { return true })
 	// On a busy machine, the first held attempt can reach its deadline while the fault waits for the others.
-	if i := slices.IndexFunc(c.Processes, func(p evidence.Process) bool { return p.Event == "terminated" }); i >= 0 {
-		for _, a := range c.Attempts {
-			if time.Duration(c.Processes[i].At-a.From) > drainDeadline-time.Second {
+	if i := slices.IndexFunc(e.Processes, func(p evidence.Process) bool { return p.Event == "terminated" }); i >= 0 {
+		for _, a := range e.Attempts {
+			if time.Duration(e.Processes[i].At-a.From) > drainDeadline-time.Second {
 				delete(attempts, a.Key)
 			}
 		}
 	}
-	c.looked(len(attempts))
+	r.Looked(len(attempts))
 	if len(attempts) == 0 {
-		c.find(verify.Invalid, "", "no email was being sent when its process got SIGTERM")
+		r.Find(verify.Invalid, "", "no email was being sent when its process got SIGTERM")
 	}
 	for key, n := range attempts {
 		if n != 1 {
-			c.slowed(c.Lifetime(key), key, fmt.Sprintf("it was being sent when its process got SIGTERM, and %d attempts were made", n))
+			r.Slowed(e.Lifetime(key), key, "it was being sent when its process got SIGTERM, and %d attempts were made", n)
 		}
 	}
 }

@@ -115,29 +115,35 @@ func awaitBounces(ctx context.Context, env *runner.Env) error {
 	return err
 }
 
-func checkOnlyBadAddressesSuppressed(c *checking) {
+var onlyBadAddressesSuppressedCheck = verify.Check{
+	Name:      bouncesSuppress,
+	Statement: "After a hard bounce or a complaint, no later campaign goes to the address. It goes to everybody else, also after a soft bounce.",
+	Run:       checkOnlyBadAddressesSuppressed,
+}
+
+func checkOnlyBadAddressesSuppressed(e *verify.Evidence, r *verify.Report) {
 	bad := map[string]bool{}
-	for _, a := range c.Attempts {
+	for _, a := range e.Attempts {
 		suppresses := strings.HasPrefix(a.Recipient, unknownUser) || strings.HasPrefix(a.Recipient, complainer)
 		if suppresses && strings.Contains(a.Fault, "lifecycle:") {
 			bad[a.Recipient] = true
 		}
 	}
-	for _, key := range c.Keys {
-		m := c.Mails[key]
+	for _, key := range e.Keys {
+		m := e.Mails[key]
 		if m.Campaign != campaignAfterBounces {
 			continue
 		}
-		c.looked(1)
+		r.Looked(1)
 		switch to := m.Ops[0].Recipient; {
 		case bad[to] && len(m.Attempts) > 0:
-			c.breach(key, "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
+			r.Breach(key, "%s", "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
 		case !bad[to] && len(m.Attempts) == 0:
 			text := "the campaign left out " + to + ", which had no hard bounce and no complaint"
 			if m.Confirmed() {
-				c.behind(key, text)
+				r.Behind(key, "%s", text)
 			} else {
-				c.find(verify.Invalid, key, text) // the campaign was never acknowledged
+				r.Find(verify.Invalid, key, "%s", text) // the campaign was never acknowledged
 			}
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/verify"
 )
 
 func TestACampaignMustLeaveOutExactlyTheBadAddresses(t *testing.T) {
@@ -31,9 +30,8 @@ func TestACampaignMustLeaveOutExactlyTheBadAddresses(t *testing.T) {
 			if sent {
 				h.Attempts = append(h.Attempts, evidence.Attempt{Key: "offer", Recipient: address.to, Stored: true})
 			}
-			c := &checking{Evidence: verify.NewEvidence(h, verify.DefaultColumns())}
-			checkOnlyBadAddressesSuppressed(c)
-			assert.Equal(t, sent == address.bad, len(c.out.Findings) > 0, "%+v, sent: %v", address, sent)
+			found := runChecks(h, nil, bouncesSuppress)
+			assert.Equal(t, sent == address.bad, len(found) > 0, "%+v, sent: %v", address, sent)
 		}
 	}
 }

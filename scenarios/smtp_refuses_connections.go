@@ -1,11 +1,13 @@
 package scenarios
 
 import (
+	"fmt"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify"
 )
 
 const (
@@ -37,4 +39,10 @@ func smtpRefusesConnections() runner.Scenario {
 	}
 }
 
-func checkIdleWhileRefused(c *checking) { checkCPU(c, refusedCPU) }
+var idleWhileRefusedCheck = verify.Check{
+	Name:      idleWhileRefused,
+	Statement: fmt.Sprintf("While the mail server refuses connections, notifyd uses less than %d %% of a core (AC8).", maxCPU),
+	Run:       checkIdleWhileRefused,
+}
+
+func checkIdleWhileRefused(e *verify.Evidence, r *verify.Report) { checkCPU(e, r, refusedCPU) }

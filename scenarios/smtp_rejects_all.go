@@ -54,13 +54,19 @@ func spreadOverDomains(p *runner.Plan, _ *rand.Rand) {
 	}
 }
 
-func checkExactAttempts(c *checking) {
+var exactAttemptsCheck = verify.Check{
+	Name:      "exact-attempts",
+	Statement: "The mail server sees each email exactly as often as configured before the system gives it up (AC4).",
+	Run:       checkExactAttempts,
+}
+
+func checkExactAttempts(e *verify.Evidence, r *verify.Report) {
 	attempts := map[string]int{}
-	for key, m := range c.Mails {
+	for key, m := range e.Mails {
 		attempts[key] = len(m.Attempts)
 	}
 	confirmed := map[string]bool{}
-	for _, op := range c.Ops {
+	for _, op := range e.Ops {
 		if op.Outcome == evidence.OpOK {
 			confirmed[op.Key] = true
 			for _, sms := range op.Also {
@@ -68,19 +74,19 @@ func checkExactAttempts(c *checking) {
 			}
 		}
 	}
-	c.looked(len(confirmed))
+	r.Looked(len(confirmed))
 	for _, key := range slices.Sorted(maps.Keys(confirmed)) {
-		if n := attempts[key]; n != c.Meta.MaxAttempts {
-			text := fmt.Sprintf("the server saw %d attempts, %d are configured", n, c.Meta.MaxAttempts)
-			if n < c.Meta.MaxAttempts && c.outlastedFaults(c.Mails[key]) {
-				c.find(verify.Invalid, key, text)
+		if n := attempts[key]; n != e.Meta.MaxAttempts {
+			text := fmt.Sprintf("the server saw %d attempts, %d are configured", n, e.Meta.MaxAttempts)
+			if n < e.Meta.MaxAttempts && outlastedFaults(e, e.Mails[key]) {
+				r.Find(verify.Invalid, key, "%s", text)
 			} else {
-				c.behindOrSlowed(n < c.Meta.MaxAttempts, key, text)
+				behindOrSlowed(e, r, n < e.Meta.MaxAttempts, key, text)
 			}
 		}
 	}
-	if emails := len(c.Final.Rows); emails > 0 {
-		c.measure("attempts per email", float64(len(c.Attempts))/float64(emails), "", fmt.Sprintf("%d configured", c.Meta.MaxAttempts))
+	if emails := len(e.Final.Rows); emails > 0 {
+		r.Measure("attempts per email", float64(len(e.Attempts))/float64(emails), "", fmt.Sprintf("%d configured", e.Meta.MaxAttempts))
 	}
 }
 
@@ -89,17 +95,23 @@ const (
 	downCPU   = runner.MailService + " CPU, server down"
 )
 
-func checkHotLoop(c *checking) {
-	checkDeliveries(c)
-	checkCPU(c, downCPU)
+var hotLoopCheck = verify.Check{
+	Name:      noHotLoop,
+	Statement: fmt.Sprintf("While the mail server rejects everything, notifyd uses less than %d %% of a core. Each message is delivered once per attempt (AC8).", maxCPU),
+	Run:       checkHotLoop,
+}
+
+func checkHotLoop(e *verify.Evidence, r *verify.Report) {
+	checkDeliveries(e, r)
+	checkCPU(e, r, downCPU)
 }
 
 // checkDeliveries compares the broker's deliveries with the attempts: a message that is requeued
 // immediately is delivered hundreds of times per attempt.
-func checkDeliveries(c *checking) {
+func checkDeliveries(e *verify.Evidence, r *verify.Report) {
 	const slack = 1.1 // a wake-up message too many does no harm, a loop is far beyond
 	var all, again float64
-	for name, n := range c.Final.Counters {
+	for name, n := range e.Final.Counters {
 		if !strings.Contains(name, "deliveries_total") {
 			continue
 		}
@@ -108,14 +120,14 @@ func checkDeliveries(c *checking) {
 			again += n
 		}
 	}
-	mails, attempts := float64(len(c.Final.Rows)), float64(len(c.Attempts))
+	mails, attempts := float64(len(e.Final.Rows)), float64(len(e.Attempts))
 	if all == 0 || mails == 0 {
-		c.find(verify.Invalid, "", "the system counted no deliveries")
+		r.Find(verify.Invalid, "", "the system counted no deliveries")
 		return
 	}
-	c.measure("deliveries per email", all/mails, "", "by the broker, first ones and those after each delay")
-	c.measure("redeliveries per email", again/mails, "", "of one message, marked as such by the broker")
+	r.Measure("deliveries per email", all/mails, "", "by the broker, first ones and those after each delay")
+	r.Measure("redeliveries per email", again/mails, "", "of one message, marked as such by the broker")
 	if all > attempts*slack {
-		c.slowed(c.Lifetime(""), "", fmt.Sprintf("the broker delivered %.0f messages for %.0f attempts", all, attempts))
+		r.Slowed(e.Lifetime(""), "", "the broker delivered %.0f messages for %.0f attempts", all, attempts)
 	}
 }

@@ -49,15 +49,13 @@ func replaced(h *evidence.History) *evidence.History {
 
 func TestSMTPDownIsEvaluatedByAttemptsCPUAndDeliveries(t *testing.T) {
 	t.Parallel()
-	idle := func(v float64) runner.Findings {
-		var o runner.Findings
-		o.Measure(runner.IdleCPU, v, "%", "")
-		return o
+	idle := func(v float64) verify.Figures {
+		return verify.Figures{Measured: []verify.Measurement{{Name: runner.IdleCPU, Value: v, Unit: "%"}}}
 	}
 	for _, c := range []struct {
 		name    string
 		h       *evidence.History
-		own     runner.Findings
+		own     verify.Figures
 		verdict verify.Verdict
 		says    string
 	}{
@@ -67,7 +65,7 @@ func TestSMTPDownIsEvaluatedByAttemptsCPUAndDeliveries(t *testing.T) {
 		{"hot loop by CPU", down(31, 8, 4, 4), idle(1), verify.Fail, "31.0 % of a core"},
 		{"hot loop by deliveries", down(12, 800, 4, 4), idle(1), verify.Fail, "800 messages for 8 attempts"},
 		{"machine too slow to tell", down(40, 8, 4, 4), idle(35), verify.Invalid, "when idle"},
-		{"idle never measured", down(12, 8, 4, 4), runner.Findings{}, verify.Invalid, "not measured"},
+		{"idle never measured", down(12, 8, 4, 4), verify.Figures{}, verify.Invalid, "not measured"},
 		{"only another service measured", renamed(down(12, 8, 4, 4), "bookingd-1"), idle(1), verify.Invalid, "not measured"},
 		{"died and was replaced", replaced(down(1, 8, 4, 4)), idle(1), verify.Invalid, "not measured"},
 		{"nothing counted", down(12, 0, 4, 4), idle(1), verify.Invalid, "counted no deliveries"},

@@ -92,7 +92,7 @@ func TestTheP95OfAllTicketsExcusesNone(t *testing.T) {
 				b.attempt(key, 1100*time.Millisecond, time.Minute) // the time of the reply does not count
 			}
 		}
-		var findings runner.Findings
+		var findings verify.Figures
 		found := runChecks(evidence.FromRecords(b.records), &findings, runner.AllTicketsFast)
 		require.Len(t, found, btoi(c.fails), name)
 		require.True(t, !c.fails || found[0].Verdict == verify.Fail, name)
@@ -108,7 +108,7 @@ func TestTheTimeForWhichATicketIsHeldBeforeItIsStoredCounts(t *testing.T) {
 		b.ticket("b1", time.Second, loadgen.Never)
 		b.attempt("ticket:b1", 2*time.Second, 10*time.Second) // it ends after half of that
 		b.records[len(b.records)-1].Attempt.Fault = fault
-		var findings runner.Findings
+		var findings verify.Figures
 		runChecks(evidence.FromRecords(b.records), &findings, runner.AllTicketsFast)
 		require.Equal(t, want, findings.P95.P95, fault)
 	}

@@ -17,15 +17,21 @@ const (
 	faultsHitTickets = "faults-hit-tickets"
 )
 
-func checkFloodIsWhole(c *checking) {
+var floodIsWholeCheck = verify.Check{
+	Name:      floodIsWhole,
+	Statement: fmt.Sprintf("The combined test is invalid unless %d marketing emails were accepted, and at least a third of them waited when the first customer of the load booked.", runner.FloodMails),
+	Run:       checkFloodIsWhole,
+}
+
+func checkFloodIsWhole(e *verify.Evidence, r *verify.Report) {
 	firstTicket := int64(math.MaxInt64)
-	for _, o := range c.Ops {
-		if o.Name == string(runner.Confirm) && !runner.BookedForReader(c.History, o.Intended) {
+	for _, o := range e.Ops {
+		if o.Name == string(runner.Confirm) && !runner.BookedForReader(e.History, o.Intended) {
 			firstTicket = min(firstTicket, o.Call)
 		}
 	}
 	var accepted, waiting int
-	for _, m := range c.Mails {
+	for _, m := range e.Mails {
 		upload := runner.FirstAcknowledged(m)
 		if m.Campaign == "" || upload == nil {
 			continue
@@ -34,36 +40,42 @@ func checkFloodIsWhole(c *checking) {
 		sentBefore := m.Delivered() && firstStored(m) < firstTicket
 		waiting += btoi(upload.Return <= firstTicket && !sentBefore)
 	}
-	c.looked(accepted)
-	c.measure("marketing emails that waited at the first ticket", float64(waiting), "", "")
+	r.Looked(accepted)
+	r.Measure("marketing emails that waited at the first ticket", float64(waiting), "", "")
 	if accepted < runner.FloodMails {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d marketing emails were accepted, and the combined test needs %d", accepted, runner.FloodMails))
+		r.Find(verify.Invalid, "", "%d marketing emails were accepted, and the combined test needs %d", accepted, runner.FloodMails)
 	}
 	if 3*waiting < accepted {
-		c.find(verify.Invalid, "", fmt.Sprintf("%d of the %d marketing emails waited at the first ticket, and the combined test needs a third", waiting, accepted))
+		r.Find(verify.Invalid, "", "%d of the %d marketing emails waited at the first ticket, and the combined test needs a third", waiting, accepted)
 	}
 }
 
-func checkFaultsHitTickets(c *checking) {
+var faultsHitTicketsCheck = verify.Check{
+	Name:      faultsHitTickets,
+	Statement: "The combined test is invalid unless each aimed kill and lost reply hit the send of a ticket, and a ticket was cancelled during a send that the mail server then deferred.",
+	Run:       checkFaultsHitTickets,
+}
+
+func checkFaultsHitTickets(e *verify.Evidence, r *verify.Report) {
 	aimed := map[string]int{}
 	hit := map[string]int{}
-	for name := range strings.SplitSeq(c.Meta.Params[runner.ParamAimedFaults], ",") {
+	for name := range strings.SplitSeq(e.Meta.Params[runner.ParamAimedFaults], ",") {
 		aimed[name]++
 	}
-	for _, f := range c.Faults {
-		hit[f.Name] += btoi(slices.ContainsFunc(f.Keys, func(key string) bool { return c.hitTicket(f, key) }))
+	for _, f := range e.Faults {
+		hit[f.Name] += btoi(slices.ContainsFunc(f.Keys, func(key string) bool { return hitTicket(e, f, key) }))
 	}
 	for _, name := range runner.TicketFaults() {
-		c.looked(hit[name])
+		r.Looked(hit[name])
 		if needed := max(1, aimed[name]); hit[name] < needed {
-			c.find(verify.Invalid, "", fmt.Sprintf("%s hit the send of %d tickets, and the combined test needs %d", name, hit[name], needed))
+			r.Find(verify.Invalid, "", "%s hit the send of %d tickets, and the combined test needs %d", name, hit[name], needed)
 		}
 	}
 }
 
 // hitTicket reports whether a key of the fault's witness is a ticket's, and the mail server's ledger shows the hit.
-func (c *checking) hitTicket(f evidence.Fault, key string) bool {
-	m := c.Mails[key]
+func hitTicket(e *verify.Evidence, f evidence.Fault, key string) bool {
+	m := e.Mails[key]
 	if m == nil || m.Campaign != "" {
 		return false
 	}
@@ -71,7 +83,7 @@ func (c *checking) hitTicket(f evidence.Fault, key string) bool {
 		return slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return a.Fault != "" && a.From <= f.End && a.To >= f.Start })
 	}
 	cancelledInSend := slices.ContainsFunc(m.Transitions, func(tr verify.Transition) bool {
-		return tr.To == "SENDING" && isTrue(tr.New[c.Columns.Mails.CancelAsked])
+		return tr.To == "SENDING" && isTrue(tr.New[e.Columns.Mails.CancelAsked])
 	})
 	deferred := slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return !a.Stored && a.ReplyWritten && !a.PeerGone })
 	return cancelledInSend && deferred

@@ -38,7 +38,7 @@ func makeChaosRun(t *testing.T) summary.Run {
 		sc.Hits = verify.Hits{Kill: once(131, 9), LostReply: once(122, 123), Overtaking: verify.Outcomes{Confirmed: 41, Cancelled: 41}}
 	}
 	sum.Scenarios[0].Marketing = once(50_000, 0)
-	sum.Scenarios[0].PostfixLog = &summary.PostfixLog{Required: 50_300, ExactlyOnce: 50_300}
+	sum.Scenarios[0].PostfixLog = &verify.PostfixLog{Required: 50_300, ExactlyOnce: 50_300}
 	return sum
 }
 

@@ -40,7 +40,7 @@ func passedRun(t require.TestingT, names []string) summary.Run {
 			})
 		}
 		if s.Name == "whole-flood" {
-			sum.Scenarios[0].P95 = &summary.TicketP95{Tickets: 1100, P95: 700, Limit: 5000}
+			sum.Scenarios[0].P95 = &verify.TicketP95{Tickets: 1100, P95: 700, Limit: 5000}
 		}
 	}
 	return sum

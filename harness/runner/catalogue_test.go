@@ -25,7 +25,7 @@ import (
 
 // The tests of this file hold the catalogue's scenarios to rules that only this package knows.
 
-func init() { runner.ScenarioChecks = scenarios.Checks }
+func init() { runner.ScenarioChecks = scenarios.Checks() }
 
 func fromCatalogue(t *testing.T, name string) runner.Scenario {
 	t.Helper()

@@ -16,23 +16,12 @@ import (
 	"mailproof/harness/verify"
 )
 
-// CheckTable returns the checks that a scenario can name beside those of package verify. found holds
-// what was measured while the system ran, and receives what the checks measure.
-type CheckTable func(found *Findings) []verify.Checker
-
 // Evaluator evaluates saved evidence.
 type Evaluator struct {
 	// Scenarios are those that a run can hold. They tell which variants may have been skipped.
 	Scenarios []Scenario
 	// Checks may be nil. A history that names a check which is not there is an error of the harness.
-	Checks CheckTable
-}
-
-func (ev Evaluator) checkers(found *Findings) []verify.Checker {
-	if ev.Checks == nil {
-		return nil
-	}
-	return ev.Checks(found)
+	Checks []verify.Check
 }
 
 // evaluate evaluates the evidence in a variant's folder by the checks that its history
@@ -47,15 +36,16 @@ func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 		return summary.Scenario{}, err
 	}
 	e := verify.NewEvidence(h, verify.ColumnsOf(h))
-	checked := verify.Result{Verdict: verify.Invalid}
+	checked := verify.Result{Verdict: verify.Invalid, Figures: verify.Figures{Measured: found.Measured}}
 	if !found.NeverReady {
-		checked = e.Evaluate(ev.checkers(&found)...)
+		checked = verify.Evaluate(e, found.Measured, ev.Checks...)
 	}
+	figures := checked.Figures
 	result := summary.Scenario{
 		Verdict: checked.Verdict, Findings: checked.Findings, Guarantee: checked.Guarantee,
 		Counts: checked.Counts, Latency: checked.Latency, Invariants: checked.Checked,
-		Outcomes: checked.Outcomes, Marketing: checked.Marketing, Hits: checked.Hits, PostfixLog: found.PostfixLog, Overtaken: found.Overtaken,
-		Measured: found.Measured, Headline: found.Headline, P95: found.P95, Dir: filepath.Base(dir), Evidence: history, Runner: own,
+		Outcomes: checked.Outcomes, Marketing: checked.Marketing, Hits: checked.Hits, PostfixLog: figures.PostfixLog, Overtaken: figures.Overtaken,
+		Measured: figures.Measured, Headline: figures.Headline, P95: figures.P95, Dir: filepath.Base(dir), Evidence: history, Runner: own,
 	}
 	if checked.Marketing.Confirmed >= FloodMails {
 		result.Flood = floodFigure(e)

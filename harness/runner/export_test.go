@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"mailproof/harness/summary"
+	"mailproof/harness/verify"
 	"mailproof/internal/freememory"
 )
 
@@ -25,7 +26,7 @@ var (
 )
 
 // ScenarioChecks is set there, for the tests inside the package.
-var ScenarioChecks CheckTable
+var ScenarioChecks []verify.Check
 
 func (s Schedule) Checks() []string                           { return s.checks() }
 func (s Schedule) MemoryProblem(free freememory.Amount) error { return s.memoryProblem(free) }

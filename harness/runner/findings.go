@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 )
 
@@ -31,8 +30,8 @@ const runnerFile = "runner.json"
 // became idle, whether the arrivals were made, whether the harness failed. It is saved
 // with the evidence, so a later evaluation gives the same verdict.
 type Findings struct {
-	Findings []verify.Finding      `json:"findings,omitempty"`
-	Measured []summary.Measurement `json:"measured,omitempty"`
+	Findings []verify.Finding     `json:"findings,omitempty"`
+	Measured []verify.Measurement `json:"measured,omitempty"`
 	// Missed are time limits that were missed while the system ran. Their verdict
 	// depends on the machine, so it is found once the history is whole.
 	Missed []MissedLimit `json:"missed_limits,omitempty"`
@@ -44,11 +43,6 @@ type Findings struct {
 	NeverReady bool `json:"never_ready,omitempty"`
 	// Warnings name the faults of a schedule whose state never came.
 	Warnings []string `json:"warnings,omitempty"`
-
-	Headline   string              `json:"-"` // see [summary.Scenario.Headline]; a check sets it
-	P95        *summary.TicketP95  `json:"-"` // a check sets it too
-	PostfixLog *summary.PostfixLog `json:"-"` // and this
-	Overtaken  int                 `json:"-"` // and [summary.Scenario.Overtaken]
 }
 
 // MissedLimit is a time limit that ran from From and was still missed at To.
@@ -94,7 +88,7 @@ func (o *Findings) WithVerdicts(e *verify.Evidence) []verify.Finding {
 
 // Measure adds a figure for the report.
 func (o *Findings) Measure(name string, value float64, unit, note string) {
-	o.Measured = append(o.Measured, summary.Measurement{Name: name, Value: value, Unit: unit, Note: note})
+	o.Measured = append(o.Measured, verify.Measurement{Name: name, Value: value, Unit: unit, Note: note})
 }
 
 func (o *Findings) save(dir string) error {

@@ -69,7 +69,7 @@ Content-Type: text/html; charset=UTF-8
 			{T: 2, Kind: evidence.KindAttempt, Attempt: &a},
 			{T: 3, Kind: evidence.KindFinal, Final: &evidence.Final{}},
 		})
-		res := verify.NewEvidence(h, verify.ColumnsOf(h)).Evaluate()
+		res := verify.Evaluate(verify.NewEvidence(h, verify.ColumnsOf(h)), nil)
 		if c.found == "" {
 			require.Empty(t, res.Findings, c.changed)
 			continue

@@ -23,7 +23,7 @@ import (
 type Runner struct {
 	Launcher Launcher
 	// Checks is [Evaluator.Checks].
-	Checks CheckTable
+	Checks []verify.Check
 	// Dir is the run's folder; each variant gets one below it.
 	Dir  string
 	Seed uint64

@@ -45,19 +45,19 @@ type Run struct {
 
 // Scenario is the result of one scenario under one policy.
 type Scenario struct {
-	Name      string           `json:"name"`
-	Title     string           `json:"title"` // one line for people
-	Verdict   verify.Verdict   `json:"verdict"`
-	Seconds   float64          `json:"seconds"`
-	Seed      uint64           `json:"seed"`
-	Policy    string           `json:"policy"`
-	Guarantee string           `json:"guarantee"` // the row by which it was evaluated
-	Findings  []verify.Finding `json:"findings"`
-	Faults    []FaultResult    `json:"faults"`
-	Counts    verify.Counts    `json:"counts"`
-	Latency   verify.Latency   `json:"latency_ms"` // of all emails; an undelivered one is written as -1
-	Measured  []Measurement    `json:"measured,omitempty"`
-	Command   string           `json:"command"` // runs this one again
+	Name      string               `json:"name"`
+	Title     string               `json:"title"` // one line for people
+	Verdict   verify.Verdict       `json:"verdict"`
+	Seconds   float64              `json:"seconds"`
+	Seed      uint64               `json:"seed"`
+	Policy    string               `json:"policy"`
+	Guarantee string               `json:"guarantee"` // the row by which it was evaluated
+	Findings  []verify.Finding     `json:"findings"`
+	Faults    []FaultResult        `json:"faults"`
+	Counts    verify.Counts        `json:"counts"`
+	Latency   verify.Latency       `json:"latency_ms"` // of all emails; an undelivered one is written as -1
+	Measured  []verify.Measurement `json:"measured,omitempty"`
+	Command   string               `json:"command"` // runs this one again
 	// Outcomes are what the tables show, and Marketing the same for campaigns.
 	Outcomes  verify.Outcomes `json:"outcomes,omitzero"`
 	Marketing verify.Outcomes `json:"marketing,omitzero"`
@@ -72,9 +72,9 @@ type Scenario struct {
 	// Flood is nil unless tickets were delivered behind a full flood.
 	Flood *Flood `json:"flood,omitempty"`
 	// P95 is nil unless a check has compared the tickets' p95 with a limit.
-	P95 *TicketP95 `json:"ticket_p95,omitempty"`
+	P95 *verify.TicketP95 `json:"ticket_p95,omitempty"`
 	// PostfixLog is nil unless the system read the mail server's log in the format of Postfix.
-	PostfixLog *PostfixLog `json:"postfix_log,omitempty"`
+	PostfixLog *verify.PostfixLog `json:"postfix_log,omitempty"`
 	// Settings are those that differ from the defaults. Runs up to 2d12db98 did not record them.
 	Settings []evidence.Setting `json:"settings,omitempty"`
 	// Invariants that evaluated it, with how many pieces of evidence each looked at.
@@ -121,40 +121,8 @@ type FaultResult struct {
 	Reason  string                `json:"reason,omitempty"` // of a skip or a failure
 }
 
-// Measurement is a figure that the scenario took beside its verdict.
-type Measurement struct {
-	Name  string  `json:"name"`
-	Value float64 `json:"value"`
-	Unit  string  `json:"unit"`
-	Note  string  `json:"note,omitempty"`
-}
-
-// TicketP95 is a latency that a check has compared with a limit. Its times are in milliseconds.
-type TicketP95 struct {
-	Tickets int `json:"tickets"`
-	// Only says which tickets count, such as "that no fault touched". It is empty if all count that were not cancelled.
-	Only  string  `json:"only,omitempty"`
-	P95   float64 `json:"p95_ms"` // -1: too many tickets never arrived
-	Limit float64 `json:"limit_ms"`
-	// Slowest is the longest latency, and has no limit. It is -1 if a ticket never arrived, and 0 if it was not recorded.
-	Slowest float64 `json:"slowest_ms,omitempty"`
-}
-
 // LimitsAllTickets reports that the p95 with a limit excuses no timed ticket, as in the combined test.
 func (s Scenario) LimitsAllTickets() bool { return s.P95 != nil && s.P95.Only == "" }
-
-// PostfixLog counts the emails, marketing included, of a variant in which "unknown reconcile --postfix-log" ran.
-type PostfixLog struct {
-	// Found emails went from UNKNOWN to SENT, and SentAgain ones got another attempt by a proof of absence.
-	Found     int `json:"found"`
-	SentAgain int `json:"sent_again"`
-	// Unknown emails were still UNKNOWN at the end.
-	Unknown int `json:"unknown"`
-	// Required emails had to arrive exactly once, and ExactlyOnce of them did. Both are 0 if the policy or the
-	// faults allow anything else.
-	Required    int `json:"required"`
-	ExactlyOnce int `json:"exactly_once"`
-}
 
 // Read reads the summary.json of a run.
 func Read(dir string) (s Run, err error) {

@@ -28,14 +28,14 @@ const (
 const outageAfter = 5
 
 // alertsAreTrue leaves the alerts of dead emails to dead-justified.
-var alertsAreTrue = rule{
-	name: "alerts-are-true",
-	statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED really had that status. " +
+var alertsAreTrue = Check{
+	Name: "alerts-are-true",
+	Statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED really had that status. " +
 		"A rejected sender or a failover is reported only after a failed attempt, and an unavailable mail server only after five failed attempts. " +
 		"An outage is reported only after three emails have failed or are unanswered, the first for a minute.",
-	needs: needsWAL,
-	rare:  true,
-	check: func(e *Evidence, r *report) {
+	needs:   needsWAL,
+	IfEmpty: EmptyPasses,
+	Run: func(e *Evidence, r *Report) {
 		var ofLanes []*evidence.Alert
 		e.mails(func(m *Mail) {
 			for _, a := range m.Alerts {
@@ -45,8 +45,8 @@ var alertsAreTrue = rule{
 				case alertOutage:
 					checkOutageAlert(e, a, r)
 				case alertUnknown, alertExpired:
-					if r.looked(1); !e.everIn(m, strings.ToUpper(kind)) {
-						r.breach(m.Key, "an alert says that it is %s, and it never was", strings.ToUpper(kind))
+					if r.Looked(1); !e.everIn(m, strings.ToUpper(kind)) {
+						r.Breach(m.Key, "an alert says that it is %s, and it never was", strings.ToUpper(kind))
 					}
 				}
 			}
@@ -68,7 +68,7 @@ func (e *Evidence) everIn(subject *Mail, status string) (had bool) {
 }
 
 // checkOutageAlert counts a failure from its claim on. All times are the database's.
-func checkOutageAlert(e *Evidence, a *evidence.Alert, r *report) {
+func checkOutageAlert(e *Evidence, a *evidence.Alert, r *Report) {
 	emails := 0
 	first := a.At
 	e.mails(func(m *Mail) {
@@ -84,13 +84,13 @@ func checkOutageAlert(e *Evidence, a *evidence.Alert, r *report) {
 			return
 		}
 	})
-	r.looked(1)
+	r.Looked(1)
 	if lasted := a.At.Sub(first); emails < outageRecipients || lasted < outageLasts-alertDelay {
-		r.slowed(e, between(e.Start, e.Monotonic(a.At)), "", "the alert %s came after %d emails had failed, the first of them %s before", a.Kind, emails, lasted.Round(time.Second))
+		r.Slowed(between(e.Start, e.Monotonic(a.At)), "", "the alert %s came after %d emails had failed, the first of them %s before", a.Kind, emails, lasted.Round(time.Second))
 	}
 }
 
-func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *report) {
+func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *Report) {
 	if len(alerts) == 0 {
 		return
 	}
@@ -111,9 +111,9 @@ func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *report) {
 		if stopped || alertKind(a) == alertFailover {
 			needed = 1
 		}
-		r.looked(1)
+		r.Looked(1)
 		if before, _ := slices.BinarySearchFunc(failed, a.At, time.Time.Compare); before < needed {
-			r.slowed(e, between(e.Start, e.Monotonic(a.At)), "", "the alert %s of %s came after %d failed attempts, and needs %d", a.Kind, a.Key, before, needed)
+			r.Slowed(between(e.Start, e.Monotonic(a.At)), "", "the alert %s of %s came after %d failed attempts, and needs %d", a.Kind, a.Key, before, needed)
 		}
 	}
 }

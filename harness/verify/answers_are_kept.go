@@ -13,17 +13,17 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var answersAreKept = rule{
-	name:      "answers-are-kept",
-	statement: "The responses about one booking and its final state are linearizable: each request took effect at one moment between its call and its response. A request without a response took effect later, or never. One that got \"not done\" has no effect.",
+var answersAreKept = Check{
+	Name:      "answers-are-kept",
+	Statement: "The responses about one booking and its final state are linearizable: each request took effect at one moment between its call and its response. A request without a response took effect later, or never. One that got \"not done\" has no effect.",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		model := bookingModel{confirmed: e.Columns.Orders.Confirmed, orders: e.Meta.Params[evidence.ParamSystem] == Monolith}
 		model.requiresGeneration = e.Meta.Params[evidence.ParamRequiresGeneration] != ""
 		all := e.bookingHistories()
 		for _, id := range slices.Sorted(maps.Keys(all)) {
 			if h := all[id]; len(h.requests) > 0 {
-				r.looked(len(h.requests))
+				r.Looked(len(h.requests))
 				checkNotDone(h, r)
 				checkLinearizable(model, h, r)
 			}
@@ -71,7 +71,7 @@ func (e *Evidence) bookingHistories() map[string]*bookingHistory {
 
 // checkNotDone finds a confirmation that was committed and answered with "not done". The client
 // repeats it, and not every system's answer to the repeat shows that nothing was left to do.
-func checkNotDone(h *bookingHistory, r *report) {
+func checkNotDone(h *bookingHistory, r *Report) {
 	at := h.confirmed
 	if at == 0 {
 		return
@@ -81,7 +81,7 @@ func checkNotDone(h *bookingHistory, r *report) {
 	}
 	for _, o := range h.requests {
 		if o.Name == "confirm" && o.Outcome == evidence.OpFail && at > o.Call-sameInstant && at < o.Return+sameInstant && !slices.ContainsFunc(h.requests, mayHaveConfirmed) {
-			r.breach(o.Key, "the response said that booking %s had not been confirmed, and it was confirmed %d ms before that", h.id, (o.Return-at)/1e6)
+			r.Breach(o.Key, "the response said that booking %s had not been confirmed, and it was confirmed %d ms before that", h.id, (o.Return-at)/1e6)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func checkNotDone(h *bookingHistory, r *report) {
 // orderingBound limits the search for an order. Only dozens of requests at one moment come near it.
 const orderingBound = 20 * time.Second
 
-func checkLinearizable(model bookingModel, h *bookingHistory, r *report) {
+func checkLinearizable(model bookingModel, h *bookingHistory, r *Report) {
 	ops := slices.DeleteFunc(slices.Clone(h.requests), func(o *evidence.Op) bool { return o.Outcome == evidence.OpFail && !o.Refused() })
 	if h.end != nil {
 		ops = append(ops, &evidence.Op{Name: "ask", Call: afterAll, Return: afterAll, Outcome: evidence.OpOK, Saw: h.end})
@@ -97,12 +97,12 @@ func checkLinearizable(model bookingModel, h *bookingHistory, r *report) {
 	key := h.requests[0].Key
 	switch linearize(model, ops) {
 	case porcupine.Unknown:
-		r.find(Invalid, key, "booking %s has too many requests at one moment: no order of them was found within %s", h.id, orderingBound)
+		r.Find(Invalid, key, "booking %s has too many requests at one moment: no order of them was found within %s", h.id, orderingBound)
 	case porcupine.Illegal:
 		if len(r.out.Findings) < MaxFindings {
 			ops = contradiction(model, ops)
 		}
-		r.breach(key, "no order of the requests for booking %s explains this: %s", h.id, answersInWords(ops, h.requests[0].Call))
+		r.Breach(key, "no order of the requests for booking %s explains this: %s", h.id, answersInWords(ops, h.requests[0].Call))
 	}
 }
 

@@ -11,15 +11,15 @@ import (
 
 // assurance makes a run invalid that proves nothing. Most known harnesses have passed runs
 // without traffic, or with faults that never took effect.
-var assurance = rule{
-	name:      "assurance",
-	statement: "The run can prove something: it started empty, the traffic was made, every planned fault was seen to take effect.",
-	check:     checkAssurance,
+var assurance = Check{
+	Name:      "assurance",
+	Statement: "The run can prove something: it started empty, the traffic was made, every planned fault was seen to take effect.",
+	Run:       checkAssurance,
 }
 
-func checkAssurance(e *Evidence, r *report) {
-	invalid := func(key, format string, args ...any) { r.find(Invalid, key, format, args...) }
-	r.looked(len(e.Ops) + len(e.Faults))
+func checkAssurance(e *Evidence, r *Report) {
+	invalid := func(key, format string, args ...any) { r.Find(Invalid, key, format, args...) }
+	r.Looked(len(e.Ops) + len(e.Faults))
 	checkTraffic(e, invalid)
 	checkFaults(e, invalid)
 	checkEmptyStart(e, invalid)

@@ -27,13 +27,13 @@ const (
 	timePerEmail = 20 * time.Millisecond
 )
 
-var backupTakesOver = rule{
-	name:      "backup-takes-over",
-	statement: "An email goes to the backup at once after the primary has deferred it, and after 5 s in which the primary has accepted nothing. At a busy primary it waits for BACKUP_AFTER, or 5 s if it is urgent. An attempt at a silent primary ends after 10 s. Each limit gets 2 s more, and 20 ms for each email that the backup took meanwhile.",
+var backupTakesOver = Check{
+	Name:      "backup-takes-over",
+	Statement: "An email goes to the backup at once after the primary has deferred it, and after 5 s in which the primary has accepted nothing. At a busy primary it waits for BACKUP_AFTER, or 5 s if it is urgent. An attempt at a silent primary ends after 10 s. Each limit gets 2 s more, and 20 ms for each email that the backup took meanwhile.",
 	needs:     needsWAL,
-	rare:      true,
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		atPrimary := e.acceptances(false)
 		atBackup := e.acceptances(true)
 		e.mails(func(m *Mail) {
@@ -45,10 +45,10 @@ var backupTakesOver = rule{
 			if e.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			limit := e.leaveLimit(m, taken, atPrimary)
 			if late := time.Duration(taken.From - limit.at); late > allowance(atBackup, limit.at, taken.From) {
-				r.missed(e, limit.at, taken.From, m.Key, "it reached a provider after %s, which is %s after %s",
+				r.Missed(limit.at, taken.From, m.Key, "it reached a provider after %s, which is %s after %s",
 					time.Duration(taken.From-due).Round(time.Millisecond), late.Round(time.Millisecond), limit.event)
 			}
 		})
@@ -161,13 +161,13 @@ func allowance(times []int64, from, to int64) time.Duration {
 	return reactionTime + time.Duration(max(0, last-first))*timePerEmail
 }
 
-var backupHasAReason = rule{
-	name:      "backup-has-a-reason",
-	statement: "An email goes to the backup only after it has waited for its turn, or after a fault of the primary. Once a primary that was down or silent works again, new emails return to it within 4 s, and 2 s more. After rejections or lost replies that may take 35 s.",
+var backupHasAReason = Check{
+	Name:      "backup-has-a-reason",
+	Statement: "An email goes to the backup only after it has waited for its turn, or after a fault of the primary. Once a primary that was down or silent works again, new emails return to it within 4 s, and 2 s more. After rejections or lost replies that may take 35 s.",
 	needs:     needsWAL,
-	rare:      true,
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		var unanswered spans
 		for i := range e.Attempts {
 			if a := &e.Attempts[i]; a.DotAt > 0 && !isSMS(a) && (!answered(a) || a.To-a.From > int64(reactionTime)) {
@@ -179,7 +179,7 @@ var backupHasAReason = rule{
 			if !m.isDueAtOnce() || taken == nil || !taken.Backup {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			due := m.Transitions[0].At
 			waited := time.Duration(taken.From - due)
 			// The row's age counts from the beginning of its transaction, which follows the first request.
@@ -188,7 +188,7 @@ var backupHasAReason = rule{
 			if hadItsTurn || followsLostReply || e.mayAvoidPrimary(due, taken.From) || e.brokenBetween(m, due, taken.From) {
 				return
 			}
-			r.slowed(e, between(due, taken.From), m.Key, "it went to the backup after %s, although the primary worked, and its turn there lasts %s",
+			r.Slowed(between(due, taken.From), m.Key, "it went to the backup after %s, although the primary worked, and its turn there lasts %s",
 				waited.Round(time.Millisecond), e.turnAtPrimary(m))
 		})
 	},

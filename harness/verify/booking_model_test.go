@@ -101,15 +101,14 @@ func TestAnswersAreLinearizable(t *testing.T) {
 			}
 			columns := ColumnsOf(h)
 			h.Changes = []evidence.Change{{Table: columns.Orders.Table, New: map[string]string{"id": "b1", "status": c.end[0], "generation": c.end[1]}}}
-			var r report
-			answersAreKept.check(NewEvidence(h, columns), &r)
+			found := answersAreKept.Evaluate(NewEvidence(h, columns), &Figures{}).Findings
 			if c.found == "" {
-				require.Empty(t, r.out.Findings)
+				require.Empty(t, found)
 				return
 			}
-			require.Len(t, r.out.Findings, 1)
-			require.Equal(t, Fail, r.out.Findings[0].Verdict)
-			require.Contains(t, r.out.Findings[0].Text, c.found)
+			require.Len(t, found, 1)
+			require.Equal(t, Fail, found[0].Verdict)
+			require.Contains(t, found[0].Text, c.found)
 		})
 	}
 }

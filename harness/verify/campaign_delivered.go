@@ -2,12 +2,12 @@ package verify
 
 import "mailproof/harness/evidence"
 
-var campaignDelivered = rule{
-	name:      "campaign-delivered",
-	statement: "Every email of the campaign is delivered. Under at-most-once, only those that a killed process held may stay undelivered.",
+var campaignDelivered = Check{
+	Name:      "campaign-delivered",
+	Statement: "Every email of the campaign is delivered. Under at-most-once, only those that a killed process held may stay undelivered.",
 	needs:     needsWAL,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		var undelivered int
 		var example string
 		during := e.Lifetime("")
@@ -15,7 +15,7 @@ var campaignDelivered = rule{
 			if !isMarketing(m) {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			if !e.missed(m) {
 				return
 			}
@@ -28,7 +28,7 @@ var campaignDelivered = rule{
 			}
 		})
 		if excused := e.heldAtKills(isMarketing); undelivered > excused {
-			r.slowed(e, during, example, "%d marketing emails were not delivered, and the kills excuse %d", undelivered, excused)
+			r.Slowed(during, example, "%d marketing emails were not delivered, and the kills excuse %d", undelivered, excused)
 		}
 	},
 }

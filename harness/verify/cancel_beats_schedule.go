@@ -10,13 +10,13 @@ import (
 // difference between the clocks.
 const cancelLead = 5 * time.Second
 
-var cancelBeatsSchedule = rule{
-	name:      "cancel-beats-schedule",
-	statement: "A scheduled message that is not urgent is never claimed if its cancellation was in Kafka 5 s before the message fell due, whatever holds that event up. The 5 s count from the customer's answer if only a dead or silent Kafka kept the event in the outbox, in an outage of 7 s or more, and no bookingd or notifyd was stopped, started or paused meanwhile.",
+var cancelBeatsSchedule = Check{
+	Name:      "cancel-beats-schedule",
+	Statement: "A scheduled message that is not urgent is never claimed if its cancellation was in Kafka 5 s before the message fell due, whatever holds that event up. The 5 s count from the customer's answer if only a dead or silent Kafka kept the event in the outbox, in an outage of 7 s or more, and no bookingd or notifyd was stopped, started or paused meanwhile.",
 	needs:     needsWAL,
-	rare:      true,
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			if !e.awaitsEvents(m) {
 				return
@@ -26,9 +26,9 @@ var cancelBeatsSchedule = rule{
 			if cancelled > due-int64(cancelLead) {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			if claim := m.firstClaim(); claim != nil && !e.releasedWithoutOffsets(due, claim.At) {
-				r.slowed(e, e.unnoticedOutage(m, due, claim.At), m.Key, "claimed %s after it fell due (commit %d), although its cancellation %s %s before it fell due",
+				r.Slowed(e.unnoticedOutage(m, due, claim.At), m.Key, "claimed %s after it fell due (commit %d), although its cancellation %s %s before it fell due",
 					time.Duration(claim.At-due).Round(time.Millisecond), claim.Order, how, time.Duration(due-cancelled).Round(time.Millisecond))
 			}
 		})

@@ -112,11 +112,11 @@ func (e *Evidence) topicProgress() map[int32][]readUpTo {
 }
 
 // checkInTime finds a claim after the receipt of the email's cancellation.
-func checkInTime(e *Evidence, m *Mail, got receipt, r *report) {
-	r.looked(1)
+func checkInTime(e *Evidence, m *Mail, got receipt, r *Report) {
+	r.Looked(1)
 	for i := range m.Transitions {
 		if tr := &m.Transitions[i]; tr.claim && tr.Order > got.order {
-			r.slowed(e, e.piledUp(got.later), m.Key, "claimed (commit %d), although %s (commit %d)", tr.Order, got.how, got.order)
+			r.Slowed(e.piledUp(got.later), m.Key, "claimed (commit %d), although %s (commit %d)", tr.Order, got.how, got.order)
 			return
 		}
 	}
@@ -132,15 +132,15 @@ func (e *Evidence) piledUp(m *Mail) evidence.Span {
 }
 
 // checkUnstored finds a claim after the receipt of a cancellation that may have left no commit.
-func checkUnstored(e *Evidence, m *Mail, r *report) {
+func checkUnstored(e *Evidence, m *Mail, r *Report) {
 	since, how := e.unstoredReceipt(m)
 	if how == "" {
 		return
 	}
-	r.looked(1)
+	r.Looked(1)
 	for i := range m.Transitions {
 		if tr := &m.Transitions[i]; tr.claim && e.began(tr) > since {
-			r.slowed(e, e.heldInMemory(m, tr), m.Key, "claimed (commit %d), although %s", tr.Order, how)
+			r.Slowed(e.heldInMemory(m, tr), m.Key, "claimed (commit %d), although %s", tr.Order, how)
 			return
 		}
 	}

@@ -7,19 +7,19 @@ const cancelLimit = 15 * time.Second
 
 // cancelIsPrompt counts from the answer that the customer got, so it also sees a notifyd that stops reading.
 // Its clock stands still while an obstacle is in the cancellation's way: see event_path.go.
-var cancelIsPrompt = rule{
-	name:      "cancel-is-prompt",
-	statement: "No message that is not urgent is claimed more than 15 s after its cancellation was acknowledged. That time leaves out only what the evidence shows between the answer and notifyd: a stopped relay, server or queue, a dead owner of a partition, a rebalance, a row that cannot be changed, or a backlog that the message's own event has not passed.",
+var cancelIsPrompt = Check{
+	Name:      "cancel-is-prompt",
+	Statement: "No message that is not urgent is claimed more than 15 s after its cancellation was acknowledged. That time leaves out only what the evidence shows between the answer and notifyd: a stopped relay, server or queue, a dead owner of a partition, a rebalance, a row that cannot be changed, or a backlog that the message's own event has not passed.",
 	needs:     needsWAL,
-	rare:      true,
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			cancel := m.cancelAcknowledged()
 			if cancel == nil || m.terms.Urgent {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			for i := range m.Transitions {
 				if tr := &m.Transitions[i]; tr.claim && e.reportLateClaim(m, tr, cancel.Return, r) {
 					return
@@ -30,7 +30,7 @@ var cancelIsPrompt = rule{
 }
 
 // reportLateClaim reports the claim if it came too long after the acknowledgement, and says whether it did.
-func (e *Evidence) reportLateClaim(m *Mail, claim *Transition, acknowledged int64, r *report) bool {
+func (e *Evidence) reportLateClaim(m *Mail, claim *Transition, acknowledged int64, r *Report) bool {
 	claimed := e.began(claim)
 	after := time.Duration(claimed - acknowledged)
 	if after <= cancelLimit {
@@ -40,7 +40,7 @@ func (e *Evidence) reportLateClaim(m *Mail, claim *Transition, acknowledged int6
 	if after-heldUp <= cancelLimit {
 		return false
 	}
-	r.missed(e, acknowledged, claimed, m.Key, "claimed %s after its cancellation had been acknowledged (commit %d); the limit is %s, and faults and backlogs explain %s more",
+	r.Missed(acknowledged, claimed, m.Key, "claimed %s after its cancellation had been acknowledged (commit %d); the limit is %s, and faults and backlogs explain %s more",
 		after.Round(time.Millisecond), claim.Order, cancelLimit, heldUp.Round(time.Millisecond))
 	return true
 }

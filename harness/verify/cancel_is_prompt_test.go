@@ -15,9 +15,9 @@ import (
 func (w *world) findingsOf(t *testing.T, check string) []verify.Finding {
 	t.Helper()
 	h := w.history()
-	for _, c := range verify.Checkers() {
-		if c.Name() == check {
-			outcome := c.Check(verify.NewEvidence(h, verify.DefaultColumns()))
+	for _, c := range verify.Checks() {
+		if c.Name == check {
+			outcome := c.Evaluate(verify.NewEvidence(h, verify.DefaultColumns()), &verify.Figures{})
 			require.Empty(t, outcome.Skipped)
 			return outcome.Findings
 		}

@@ -7,11 +7,11 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var cancelWasAsked = rule{
-	name:      "cancel-was-asked",
-	statement: "A row records a cancellation, or becomes CANCELLED, only after somebody has cancelled the email, its booking or its campaign.",
+var cancelWasAsked = Check{
+	Name:      "cancel-was-asked",
+	Statement: "A row records a cancellation, or becomes CANCELLED, only after somebody has cancelled the email, its booking or its campaign.",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		cancels := map[string][]*evidence.Op{} // by booking
 		for i := range e.Ops {
 			if o := &e.Ops[i]; o.Name == "cancel" && o.Booking != "" && o.Outcome != evidence.OpFail {
@@ -19,7 +19,7 @@ var cancelWasAsked = rule{
 			}
 		}
 		e.mails(func(m *Mail) {
-			r.looked(1)
+			r.Looked(1)
 			asked := e.cancelAskedAt(m, cancels)
 			for i := range m.Transitions {
 				tr := &m.Transitions[i]
@@ -28,9 +28,9 @@ var cancelWasAsked = rule{
 				switch {
 				case !marked || asked <= tr.At+sameInstant:
 				case asked == math.MaxInt64:
-					r.breach(m.Key, "%s → %s, marked as cancelling, and nobody cancelled it (commit %d)", orNone(tr.From), tr.To, tr.Order)
+					r.Breach(m.Key, "%s → %s, marked as cancelling, and nobody cancelled it (commit %d)", orNone(tr.From), tr.To, tr.Order)
 				default:
-					r.breach(m.Key, "%s → %s, marked as cancelling %d ms before anybody cancelled it (commit %d)", orNone(tr.From), tr.To, (asked-tr.At)/1e6, tr.Order)
+					r.Breach(m.Key, "%s → %s, marked as cancelling %d ms before anybody cancelled it (commit %d)", orNone(tr.From), tr.To, (asked-tr.At)/1e6, tr.Order)
 				}
 			}
 		})

@@ -2,14 +2,14 @@ package verify
 
 // cancelledButSent counts the delivered messages whose sending began after their cancellation, or after the stop
 // of their campaign, as far as the run's checks forbid that.
-func (e *Evidence) cancelledButSent(chosen []Checker) (own, marketing int) {
-	var late report
+func (e *Evidence) cancelledButSent(chosen []Check) (own, marketing int) {
+	late := Report{evidence: e}
 	for _, c := range chosen {
-		switch c.Name() {
-		case cancelIsHonoured.name:
+		switch c.Name {
+		case cancelIsHonoured.Name:
 			e.findSentAfterCancel(&late)
-		case stopIsHonoured.name:
-			stopIsHonoured.check(e, &late)
+		case stopIsHonoured.Name:
+			stopIsHonoured.Run(e, &late)
 		}
 	}
 	counted := map[string]bool{}
@@ -29,7 +29,7 @@ func (e *Evidence) cancelledButSent(chosen []Checker) (own, marketing int) {
 }
 
 // findSentAfterCancel is the part of cancel-is-honoured that is about attempts, and not about the state of a row.
-func (e *Evidence) findSentAfterCancel(r *report) {
+func (e *Evidence) findSentAfterCancel(r *Report) {
 	receipts := e.receipts()
 	e.mails(func(m *Mail) {
 		if got, ok := receipts[m.Key]; ok {

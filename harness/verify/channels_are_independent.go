@@ -14,22 +14,22 @@ const (
 	leastBeside = 5
 )
 
-var channelsAreIndependent = rule{
-	name:      "channels-are-independent",
-	statement: "While the provider of one channel is down, stalled or slow, half of the other channel's messages are claimed within 1.5 s after their row was due.",
+var channelsAreIndependent = Check{
+	Name:      "channels-are-independent",
+	Statement: "While the provider of one channel is down, stalled or slow, half of the other channel's messages are claimed within 1.5 s after their row was due.",
 	needs:     needsWAL,
-	rare:      true,
-	check: func(e *Evidence, r *report) {
+	IfEmpty:   EmptyPasses,
+	Run: func(e *Evidence, r *Report) {
 		for i := range e.Faults {
 			f := &e.Faults[i]
 			if f.Outcome != evidence.Installed || !slices.Contains([]evidence.Effect{evidence.Down, evidence.Stalled, evidence.Slow}, f.Effect) {
 				continue
 			}
 			waits := e.waitsBeside(f)
-			r.looked(len(waits))
+			r.Looked(len(waits))
 			late := slices.DeleteFunc(slices.Clone(waits), func(w wait) bool { return w.lasted <= besideOutage })
 			if len(waits) >= leastBeside && 2*len(late) > len(waits) {
-				r.missed(e, f.Start, f.End, late[0].key, "during %s, %d of %d messages of the other channel waited more than %s for a worker in the queue; this one %s",
+				r.Missed(f.Start, f.End, late[0].key, "during %s, %d of %d messages of the other channel waited more than %s for a worker in the queue; this one %s",
 					f.Name, len(late), len(waits), besideOutage, late[0].lasted.Round(time.Millisecond))
 			}
 		}

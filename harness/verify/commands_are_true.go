@@ -6,21 +6,21 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var commandsAreTrue = rule{
-	name:      "commands-are-true",
-	statement: "A command, a list or an operator's request gets the response that the manual gives: what is valid is taken, and a refusal names what is wrong.",
-	rare:      true, // only some faults give commands
-	check: func(e *Evidence, r *report) {
+var commandsAreTrue = Check{
+	Name:      "commands-are-true",
+	Statement: "A command, a list or an operator's request gets the response that the manual gives: what is valid is taken, and a refusal names what is wrong.",
+	IfEmpty:   EmptyPasses, // only some faults give commands
+	Run: func(e *Evidence, r *Report) {
 		for i := range e.Ops {
 			o := &e.Ops[i]
 			if o.Name != evidence.OpCommand {
 				continue
 			}
-			switch r.looked(1); {
+			switch r.Looked(1); {
 			case o.Outcome == evidence.OpFail:
-				r.slowed(e, between(o.Call, o.Return), "", "%s", o.Err)
+				r.Slowed(between(o.Call, o.Return), "", "%s", o.Err)
 			case o.Outcome == evidence.OpUnknown && !e.brokenSince(o.Call-pausedAfterOutage/2):
-				r.missed(e, o.Call-pausedAfterOutage, o.Return, "", "%s", o.Err)
+				r.Missed(o.Call-pausedAfterOutage, o.Return, "", "%s", o.Err)
 			}
 		}
 	},

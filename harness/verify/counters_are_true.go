@@ -10,11 +10,11 @@ import (
 )
 
 // countersAreTrue holds for counters that the system has; alerts are made from them.
-var countersAreTrue = rule{
-	name:      "counters-are-true",
-	statement: "The system's own counters agree with the evidence: emails accepted by the mail server, claims won, and alerts of each kind. They never count more. They may count less after a fault of a process or the database, or while emails are pending.",
+var countersAreTrue = Check{
+	Name:      "counters-are-true",
+	Statement: "The system's own counters agree with the evidence: emails accepted by the mail server, claims won, and alerts of each kind. They never count more. They may count less after a fault of a process or the database, or while emails are pending.",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		if e.Final.Counters == nil {
 			r.skip("no counters were recorded")
 			return
@@ -76,7 +76,7 @@ func (e *Evidence) alertsInLog() map[string]int {
 }
 
 // checkCounter checks that the sum of all series with the label lies in [least, most].
-func (e *Evidence) checkCounter(r *report, counter, label string, least, most int) {
+func (e *Evidence) checkCounter(r *Report, counter, label string, least, most int) {
 	sum, has := 0.0, false
 	for name, n := range e.Final.Counters {
 		if strings.Contains(name, counter+"{") && strings.Contains(name, label) {
@@ -86,15 +86,15 @@ func (e *Evidence) checkCounter(r *report, counter, label string, least, most in
 	if !has {
 		return
 	}
-	r.looked(1)
+	r.Looked(1)
 	if e.workerAffected(e.Start, e.Final.At) || len(e.Final.Pending) > 0 || e.busy() {
 		least = 0 // what a process counts last dies with it; the log goes on after the counters are read
 	}
 	const text = "%s{%s} counts %.0f; the evidence holds %d to %d"
 	switch {
 	case int(sum) > most:
-		r.breach("", text, counter, label, sum, least, most)
+		r.Breach("", text, counter, label, sum, least, most)
 	case int(sum) < least: // a statement may commit after its timeout
-		r.slowed(e, e.Lifetime(""), "", text, counter, label, sum, least, most)
+		r.Slowed(e.Lifetime(""), "", text, counter, label, sum, least, most)
 	}
 }

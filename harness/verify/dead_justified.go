@@ -8,19 +8,19 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var deadJustified = rule{
-	name:      "dead-justified",
-	statement: "An email becomes DEAD only after a permanent failure, for a malformed address, or after all its attempts have failed. A limit of the account makes no email DEAD. The dead-letter queue holds the dead emails and nothing else.",
-	rare:      true,
-	check: func(e *Evidence, r *report) {
+var deadJustified = Check{
+	Name:      "dead-justified",
+	Statement: "An email becomes DEAD only after a permanent failure, for a malformed address, or after all its attempts have failed. A limit of the account makes no email DEAD. The dead-letter queue holds the dead emails and nothing else.",
+	IfEmpty:   EmptyPasses,
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			// A cancellation leaves the dead letter of an email that had died where it is.
 			buried := m.State() == dead || m.State() == cancelled && m.deaths() > 0
 			if m.DeadLetters > 0 && !buried && !e.waiting(m) {
-				r.behind(e, m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.DeadLetters, m.State())
+				r.Behind(m.Key, "the dead-letter queue holds %d messages of it, and its state is %q", m.DeadLetters, m.State())
 			}
 			if m.State() == dead {
-				r.looked(1)
+				r.Looked(1)
 				checkDeath(e, m, r)
 			}
 			checkDeadAlerts(e, m, r)
@@ -28,7 +28,7 @@ var deadJustified = rule{
 	},
 }
 
-func checkDeath(e *Evidence, m *Mail, r *report) {
+func checkDeath(e *Evidence, m *Mail, r *Report) {
 	for _, a := range m.Attempts {
 		// A rejection before a replay does not explain a second death.
 		if failedPermanently(a) && !overLimit(a) && !slices.ContainsFunc(m.Transitions, func(tr Transition) bool { return revives(&tr) && tr.At > a.From }) {
@@ -39,14 +39,14 @@ func checkDeath(e *Evidence, m *Mail, r *report) {
 		return
 	}
 	if made, limit := m.Rows[0].Attempts, e.limit(m); made < limit {
-		r.slowed(e, e.overruns(m), m.Key, "DEAD after %d of %d attempts, and the mail server never rejected it permanently", made, limit)
+		r.Slowed(e.overruns(m), m.Key, "DEAD after %d of %d attempts, and the mail server never rejected it permanently", made, limit)
 		return
 	}
 	claims := e.claims(m)
 	if len(claims) == 0 { // no log: the ledger has to show each attempt
 		life := e.Lifetime(m.Key)
 		if len(m.Attempts) < m.Rows[0].Attempts && !e.workerAffected(life.From, life.To) {
-			r.slowed(e, life, m.Key, "DEAD with %d attempts claimed, but the mail server saw only %d", m.Rows[0].Attempts, len(m.Attempts))
+			r.Slowed(life, m.Key, "DEAD with %d attempts claimed, but the mail server saw only %d", m.Rows[0].Attempts, len(m.Attempts))
 		}
 		return
 	}
@@ -56,11 +56,11 @@ func checkDeath(e *Evidence, m *Mail, r *report) {
 		return
 	}
 	if a := e.limitCharged(m, last); a != nil {
-		r.slowed(e, e.overrun(last), m.Key, "DEAD: attempt %d was %s; a limit of the account is not the fault of the email", a.ID, replyOf(a))
+		r.Slowed(e.overrun(last), m.Key, "DEAD: attempt %d was %s; a limit of the account is not the fault of the email", a.ID, replyOf(a))
 	} else if e.failureCause(m, last) == "" {
-		r.slowed(e, last.held(), m.Key, "DEAD: %s, and nothing from outside made it fail", e.describe(last))
+		r.Slowed(last.held(), m.Key, "DEAD: %s, and nothing from outside made it fail", e.describe(last))
 	} else if f := e.connectionRefused(last); f != nil {
-		r.slowed(e, e.overrun(last), m.Key, "DEAD: %s, because %s refused every connection; an outage of the server is not the fault of the email", e.describe(last), f.Name)
+		r.Slowed(e.overrun(last), m.Key, "DEAD: %s, because %s refused every connection; an outage of the server is not the fault of the email", e.describe(last), f.Name)
 	}
 }
 
@@ -81,7 +81,7 @@ func noAddress(m *Mail) bool {
 
 // checkDeadAlerts finds alerts of an email that never was dead, and a second
 // alert of the same death that no fault explains.
-func checkDeadAlerts(e *Evidence, m *Mail, r *report) {
+func checkDeadAlerts(e *Evidence, m *Mail, r *Report) {
 	alerts := 0
 	for _, a := range m.Alerts {
 		if alertKind(a) == alertDead {
@@ -91,14 +91,14 @@ func checkDeadAlerts(e *Evidence, m *Mail, r *report) {
 	if alerts == 0 {
 		return
 	}
-	r.looked(alerts)
+	r.Looked(alerts)
 	deaths := m.deaths()
 	if deaths == 0 {
-		r.breach(m.Key, "%d alerts say that it is dead, and it never was", alerts)
+		r.Breach(m.Key, "%d alerts say that it is dead, and it never was", alerts)
 		return
 	}
 	if alerts > deaths && !e.workerAffected(m.firstDeath(e), e.End) {
-		r.slowed(e, e.Lifetime(m.Key), m.Key, "%d alerts for %d deaths, and no fault explains a repeat", alerts, deaths)
+		r.Slowed(e.Lifetime(m.Key), m.Key, "%d alerts for %d deaths, and no fault explains a repeat", alerts, deaths)
 	}
 }
 

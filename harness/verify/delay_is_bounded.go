@@ -6,13 +6,13 @@ import (
 )
 
 // delayIsBounded covers what on-time excuses: the time of a fault of the mail server.
-var delayIsBounded = rule{
-	name:      "delay-is-bounded",
-	statement: "Scarce connections, a silent domain and an instance that cannot send delay other emails only for the time that the fault states. From the fault on, at most two emails that are no marketing reach the mail server later than that after their row was stored.",
+var delayIsBounded = Check{
+	Name:      "delay-is-bounded",
+	Statement: "Scarce connections, a silent domain and an instance that cannot send delay other emails only for the time that the fault states. From the fault on, at most two emails that are no marketing reach the mail server later than that after their row was stored.",
 	needs:     needsWAL,
-	rare:      true,
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		hitDomains := map[string]bool{}
 		for i := range e.Attempts {
 			if a := &e.Attempts[i]; a.Fault != "" && a.Recipient != "" {
@@ -31,7 +31,7 @@ var delayIsBounded = rule{
 			if limit == 0 || e.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			if waited := time.Duration(taken.From - due); waited > limit {
 				late = append(late, wait{m.Key, waited, taken.From})
 				bound = fmt.Sprintf("%s may delay it by %s", cause, limit)
@@ -39,7 +39,7 @@ var delayIsBounded = rule{
 		})
 		if len(late) >= minLateUntouched {
 			w := late[len(late)-1]
-			r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d emails were late; this one reached the mail server after %s, and %s",
+			r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d emails were late; this one reached the mail server after %s, and %s",
 				len(late), w.lasted.Round(time.Millisecond), bound)
 		}
 	},

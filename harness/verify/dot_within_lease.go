@@ -19,12 +19,12 @@ const dotTolerance = time.Second
 // It misses a worker that lost its lease before the attempt began, because it then uses another
 // worker's claim. duplicates-explained and no-needless-send find that duplicate. It wrongly
 // reports a worker that was paused in the microseconds between its lease check and the write.
-var dotWithinLease = rule{
-	name:      "dot-within-lease",
-	statement: "A worker sends the final dot only while it owns the email. Its claim is committed, its lease has not expired, and no outcome is recorded yet.",
+var dotWithinLease = Check{
+	Name:      "dot-within-lease",
+	Statement: "A worker sends the final dot only while it owns the email. Its claim is committed, its lease has not expired, and no outcome is recorded yet.",
 	needs:     needsWAL,
-	rare:      true, // no attempt reaches the dot while a server rejects every recipient
-	check: func(e *Evidence, r *report) {
+	IfEmpty:   EmptyPasses, // no attempt reaches the dot while a server rejects every recipient
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			for _, a := range m.Attempts {
 				checkDot(e, m, a, r)
@@ -38,7 +38,7 @@ var dotWithinLease = rule{
 // It skips attempts whose dot may have been written much earlier: see dotWasOnItsWay. A session
 // that was held before the 354 counts, because a client must wait for that reply (RFC 5321
 // 3.3). A session held at the dot counts too, because the ledger records the time first.
-func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
+func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *Report) {
 	if a.DotAt == 0 || e.dotWasOnItsWay(a) {
 		return
 	}
@@ -48,16 +48,16 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 	if len(m.Transitions) == 0 {
 		return // nothing-lost and no-unrequested-email evaluate an email without a row
 	}
-	r.looked(1)
+	r.Looked(1)
 	claim := m.claimOf(a)
 	if claim == nil {
-		r.breach(m.Key, "the dot of attempt %d by %s was read before any claim of its row was committed: a cancellation or a second worker would not have seen it", a.ID, a.Client)
+		r.Breach(m.Key, "the dot of attempt %d by %s was read before any claim of its row was committed: a cancellation or a second worker would not have seen it", a.ID, a.Client)
 		return
 	}
 	lease := e.leaseAt(m, claim, a.DotAt)
 	until, err := e.leaseEnd(lease)
 	if err != nil {
-		r.find(HarnessError, m.Key, "column %s of a row that is being sent: %v", e.Columns.Mails.LockedUntil, err)
+		r.Find(HarnessError, m.Key, "column %s of a row that is being sent: %v", e.Columns.Mails.LockedUntil, err)
 		return
 	}
 	late := time.Duration(a.DotAt - until)
@@ -65,14 +65,14 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 		text := fmt.Sprintf("the dot of attempt %d by %s was read %s after its lease was over (token %s, commit %d)",
 			a.ID, a.Client, late.Round(time.Millisecond), claim.New[e.Columns.Mails.Token], lease.Order)
 		if certain {
-			r.breach(m.Key, "%s", text)
+			r.Breach(m.Key, "%s", text)
 		} else {
-			r.missed(e, until, a.DotAt, m.Key, "%s", text)
+			r.Missed(until, a.DotAt, m.Key, "%s", text)
 		}
 		return
 	}
 	if end := m.settleOf(claim); end != nil && time.Duration(a.DotAt-end.At) > dotTolerance {
-		r.missed(e, end.At, a.DotAt, m.Key, "the dot of attempt %d by %s was read %s after its row had become %s (commit %d), and no claim came between",
+		r.Missed(end.At, a.DotAt, m.Key, "the dot of attempt %d by %s was read %s after its row had become %s (commit %d), and no claim came between",
 			a.ID, a.Client, time.Duration(a.DotAt-end.At).Round(time.Millisecond), orNone(end.To), end.Order)
 	}
 }

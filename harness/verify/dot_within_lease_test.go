@@ -175,7 +175,7 @@ func TestTheConfiguredLeaseCountsWhereTheRowNamesNone(t *testing.T) {
 		w := newWorld("at-least-once", "plain")
 		w.meta.Invariants = []string{dotName}
 		resumedLate(w.mail("b1"), pausedFor)
-		res := verify.NewEvidence(w.rest().history(), columns).Evaluate()
+		res := verify.Evaluate(verify.NewEvidence(w.rest().history(), columns), nil)
 		require.Equal(t, late, res.Verdict == verify.Fail, explain(res))
 	}
 }

@@ -2,30 +2,30 @@ package verify
 
 // Every undelivered email may have a valid cause, and there may still be too many. So the
 // scenario states how many its faults can explain.
-var enoughDelivered = rule{
-	name:      "enough-delivered",
-	statement: "As many emails are delivered as the scenario states. These are all that were confirmed and not cancelled, except the number that its faults may leave undelivered. Under at-most-once, a kill also excuses each email that was SENDING then and whose claim recorded no outcome, up to its lane's maximum plus SLOW_SENDS.",
-	check: func(e *Evidence, r *report) {
+var enoughDelivered = Check{
+	Name:      "enough-delivered",
+	Statement: "As many emails are delivered as the scenario states. These are all that were confirmed and not cancelled, except the number that its faults may leave undelivered. Under at-most-once, a kill also excuses each email that was SENDING then and whose claim recorded no outcome, up to its lane's maximum plus SLOW_SENDS.",
+	Run: func(e *Evidence, r *Report) {
 		owed, delivered := e.owed()
-		r.looked(owed)
+		r.Looked(owed)
 		const text = "%d emails were confirmed and not cancelled, %d must be delivered, and %d were"
 		due := e.due()
 		if delivered >= due {
 			return
 		}
 		if late := e.givenUpAfterTimeout(); delivered+len(late) >= due {
-			r.missed(e, late[0].At, late[0].end, "", text+"; attempts of %d others timed out", owed, due, delivered, len(late))
+			r.Missed(late[0].At, late[0].end, "", text+"; attempts of %d others timed out", owed, due, delivered, len(late))
 			return
 		}
 		if n := e.awaitingReplay(); n > 0 && delivered+n+len(e.givenUpAfterTimeout()) >= due {
-			r.find(Invalid, "", text+"; the scenario did not finish its steps, and left %d DEAD without a replay", owed, due, delivered, n)
+			r.Find(Invalid, "", text+"; the scenario did not finish its steps, and left %d DEAD without a replay", owed, due, delivered, n)
 			return
 		}
 		if delivered+e.owedAndGivenUp() >= due {
-			r.slowed(e, e.Lifetime(""), "", text, owed, due, delivered)
+			r.Slowed(e.Lifetime(""), "", text, owed, due, delivered)
 			return
 		}
-		r.breach("", text, owed, due, delivered)
+		r.Breach("", text, owed, due, delivered)
 	},
 }
 

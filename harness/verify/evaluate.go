@@ -20,6 +20,7 @@ type Result struct {
 	Outcomes  Outcomes `json:"outcomes"`
 	Marketing Outcomes `json:"marketing,omitzero"`
 	Hits      Hits     `json:"hits,omitzero"`
+	Figures   Figures  `json:"-"`
 }
 
 type Checked struct {
@@ -38,10 +39,10 @@ const (
 )
 
 // Evaluate evaluates the evidence by the invariants that its meta names, all when it names none.
-// more are checkers that the meta can name beside those of this package.
-func (e *Evidence) Evaluate(more ...Checker) Result {
+// more are checks that the meta can name beside those of this package. They can read the figures that the runner has measured.
+func Evaluate(e *Evidence, measured []Measurement, more ...Check) Result {
 	h := e.History
-	res := Result{Verdict: Pass}
+	res := Result{Verdict: Pass, Figures: Figures{Measured: slices.Clone(measured)}}
 	if !evaluateOne(e, wellFormedHistory, &res) {
 		// A history that contradicts itself proves nothing, neither way.
 		return res
@@ -56,29 +57,29 @@ func (e *Evidence) Evaluate(more ...Checker) Result {
 	chosen = e.withSubject(chosen)
 	res.Outcomes.CancelledButSent, res.Marketing.CancelledButSent = e.cancelledButSent(chosen)
 	for _, c := range chosen {
-		if c.Name() != wellFormedHistory.name {
+		if c.Name != wellFormedHistory.Name {
 			evaluateOne(e, c, &res)
 		}
 	}
 	for _, name := range strangers {
 		res.add(Finding{
-			Invariant: wellFormedHistory.name, Verdict: HarnessError,
+			Invariant: wellFormedHistory.Name, Verdict: HarnessError,
 			Text: fmt.Sprintf("the scenario names invariant %q, and there is none of that name", name),
 		})
 	}
 	for _, c := range res.Checked {
 		if c.Skipped != "" && promised(h.Meta, c.Name) {
 			res.add(Finding{
-				Invariant: assurance.name, Verdict: Invalid,
+				Invariant: assurance.Name, Verdict: Invalid,
 				Text: fmt.Sprintf("the scenario names %s, but it could not be evaluated: %s", c.Name, c.Skipped),
 			})
 		}
 	}
 	for _, c := range chosen {
-		if r, ok := c.(rule); ok && !r.rare && slices.Contains(h.Meta.Invariants, r.name) && res.lookedAtNothing(r.name) {
+		if c.IfEmpty == EmptyFailsAssurance && slices.Contains(h.Meta.Invariants, c.Name) && res.lookedAtNothing(c.Name) {
 			res.add(Finding{
-				Invariant: assurance.name, Verdict: Invalid,
-				Text: fmt.Sprintf("the scenario names %s, and the run held nothing that it evaluates", r.name),
+				Invariant: assurance.Name, Verdict: Invalid,
+				Text: fmt.Sprintf("the scenario names %s, and the run held nothing that it evaluates", c.Name),
 			})
 		}
 	}
@@ -88,11 +89,11 @@ func (e *Evidence) Evaluate(more ...Checker) Result {
 
 func worstFirst(a, b Finding) int { return lattice[b.Verdict].rank - lattice[a.Verdict].rank }
 
-// evaluateOne adds what one checker found, and reports whether that was nothing.
-func evaluateOne(e *Evidence, c Checker, res *Result) bool {
-	out := c.Check(e)
+// evaluateOne adds what one check found, and reports whether that was nothing.
+func evaluateOne(e *Evidence, c Check, res *Result) bool {
+	out := c.Evaluate(e, &res.Figures)
 	res.Checked = append(res.Checked, Checked{
-		Name: c.Name(), Statement: c.Statement(), Looked: out.Looked, Findings: len(out.Findings), Skipped: out.Skipped,
+		Name: c.Name, Statement: c.Statement, Looked: out.Looked, Findings: len(out.Findings), Skipped: out.Skipped,
 	})
 	slices.SortStableFunc(out.Findings, worstFirst)
 	for i, f := range out.Findings {
@@ -132,9 +133,9 @@ func promised(meta *evidence.Meta, name string) bool {
 	if !limited {
 		return true
 	}
-	for _, c := range Checkers() {
-		if r, ok := c.(rule); ok && r.name == name && r.needs != needsNothing {
-			return slices.Contains(splitList(list), string(r.needs))
+	for _, c := range Checks() {
+		if c.Name == name && c.needs != needsNothing {
+			return slices.Contains(splitList(list), string(c.needs))
 		}
 	}
 	return false

@@ -2,11 +2,11 @@ package verify
 
 import "time"
 
-var expiryIsHonoured = rule{
-	name:      "expiry-is-honoured",
-	statement: "No worker claims an email after its expires_at, so an expired email is not sent (OB-11, CASE-2).",
+var expiryIsHonoured = Check{
+	Name:      "expiry-is-honoured",
+	Statement: "No worker claims an email after its expires_at, so an expired email is not sent (OB-11, CASE-2).",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		column := e.Columns.Mails.ExpiresAt
 		if column == "" {
 			r.skip("the system's rows do not say when an email expires")
@@ -21,26 +21,26 @@ var expiryIsHonoured = rule{
 }
 
 // checkNotExpired compares a claim with the expiry that was asked for, and with the one in the row.
-func checkNotExpired(e *Evidence, m *Mail, tr *Transition, column string, r *report) {
+func checkNotExpired(e *Evidence, m *Mail, tr *Transition, column string, r *Report) {
 	if late := tr.CommitAt.Sub(m.ExpiresAt); tr.claim && !m.ExpiresAt.IsZero() && late > claimInProgress {
 		what := "request"
 		if m.Campaign != "" {
 			what = "campaign"
 		}
-		r.slowed(e, between(tr.At-int64(late), tr.At), m.Key, "claimed %s after its %s had expired (commit %d)", late.Round(time.Millisecond), what, tr.Order)
+		r.Slowed(between(tr.At-int64(late), tr.At), m.Key, "claimed %s after its %s had expired (commit %d)", late.Round(time.Millisecond), what, tr.Order)
 		return
 	}
 	text := tr.New[column]
 	if text == "" || (tr.From != "" && !tr.claim) {
 		return // a row counts once, when it comes, and with each claim
 	}
-	r.looked(1)
+	r.Looked(1)
 	at, err := parsePGTime(text)
 	if err != nil {
-		r.find(HarnessError, m.Key, "column %s: %v", column, err)
+		r.Find(HarnessError, m.Key, "column %s: %v", column, err)
 		return
 	}
 	if late := tr.CommitAt.Sub(at); tr.claim && late > claimInProgress {
-		r.slowed(e, between(tr.At-int64(late), tr.At), m.Key, "claimed %s after it had expired (commit %d)", late.Round(time.Millisecond), tr.Order)
+		r.Slowed(between(tr.At-int64(late), tr.At), m.Key, "claimed %s after it had expired (commit %d)", late.Round(time.Millisecond), tr.Order)
 	}
 }

@@ -2,15 +2,15 @@ package verify
 
 import "mailproof/harness/evidence"
 
-var keyDiscipline = rule{
-	name:      "key-discipline",
-	statement: "An email keeps its key, its Message-ID and its bytes over all attempts and processes; no two emails share one.",
-	rare:      true, // no attempt reaches the dot while a server rejects every recipient
-	check: func(e *Evidence, r *report) {
+var keyDiscipline = Check{
+	Name:      "key-discipline",
+	Statement: "An email keeps its key, its Message-ID and its bytes over all attempts and processes; no two emails share one.",
+	IfEmpty:   EmptyPasses, // no attempt reaches the dot while a server rejects every recipient
+	Run: func(e *Evidence, r *Report) {
 		owners := map[string]string{} // Message-ID → key
 		for _, a := range e.Strays.Attempts {
 			if a.DotAt > 0 {
-				r.breach("", "attempt %d for %s carries no dedupe key", a.ID, a.Recipient)
+				r.Breach("", "attempt %d for %s carries no dedupe key", a.ID, a.Recipient)
 			}
 		}
 		e.mails(func(m *Mail) {
@@ -20,39 +20,39 @@ var keyDiscipline = rule{
 	},
 }
 
-func checkOneBooking(m *Mail, r *report) {
+func checkOneBooking(m *Mail, r *Report) {
 	booking := ""
 	for _, o := range m.Ops {
 		if o.Booking == "" || o.Booking == booking {
 			continue
 		}
 		if booking != "" {
-			r.breach(m.Key, "bookings %s and %s share one key", booking, o.Booking)
+			r.Breach(m.Key, "bookings %s and %s share one key", booking, o.Booking)
 			return
 		}
 		booking = o.Booking
 	}
 }
 
-func checkAttemptKeys(m *Mail, owners map[string]string, r *report) {
+func checkAttemptKeys(m *Mail, owners map[string]string, r *Report) {
 	var first, named *evidence.Attempt // with the whole email read; with a Message-ID
 	for _, a := range m.Attempts {
 		if a.DotAt == 0 {
 			continue
 		}
-		r.looked(1)
+		r.Looked(1)
 		if a.Key == "" {
-			r.breach(m.Key, "attempt %d for %s carries no dedupe key", a.ID, a.Recipient)
+			r.Breach(m.Key, "attempt %d for %s carries no dedupe key", a.ID, a.Recipient)
 			continue
 		}
 		switch {
 		case first == nil:
 			first = a
 			if a.MessageID == "" && a.Transport == "smtp" { // an HTTP API makes it
-				r.breach(m.Key, "attempt %d carries no Message-ID: no mail server can recognise its duplicates (OB-03)", a.ID)
+				r.Breach(m.Key, "attempt %d carries no Message-ID: no mail server can recognise its duplicates (OB-03)", a.ID)
 			}
 		case a.BodyHash != first.BodyHash:
-			r.breach(m.Key, "the bytes of attempt %d differ from those of attempt %d", a.ID, first.ID)
+			r.Breach(m.Key, "the bytes of attempt %d differ from those of attempt %d", a.ID, first.ID)
 		}
 		switch {
 		case a.MessageID == "" && a.Transport != "smtp", isSMS(a):
@@ -61,11 +61,11 @@ func checkAttemptKeys(m *Mail, owners map[string]string, r *report) {
 		case named == nil:
 			named = a
 			if owner, taken := owners[a.MessageID]; a.MessageID != "" && taken {
-				r.breach(m.Key, "Message-ID %s is also that of %s", a.MessageID, owner)
+				r.Breach(m.Key, "Message-ID %s is also that of %s", a.MessageID, owner)
 			}
 			owners[a.MessageID] = m.Key
 		case a.MessageID != named.MessageID:
-			r.breach(m.Key, "attempt %d has Message-ID %s, attempt %d had %s", a.ID, a.MessageID, named.ID, named.MessageID)
+			r.Breach(m.Key, "attempt %d has Message-ID %s, attempt %d had %s", a.ID, a.MessageID, named.ID, named.MessageID)
 		}
 	}
 }

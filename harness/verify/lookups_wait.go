@@ -1,14 +1,14 @@
 package verify
 
-var lookupsWait = rule{
-	name:      "lookups-wait",
-	statement: "If the provider's log asks to wait (Retry-After), the connection that was told so asks nothing before that time.",
-	rare:      true, // only one fault asks for that
-	check: func(e *Evidence, r *report) {
+var lookupsWait = Check{
+	Name:      "lookups-wait",
+	Statement: "If the provider's log asks to wait (Retry-After), the connection that was told so asks nothing before that time.",
+	IfEmpty:   EmptyPasses, // only one fault asks for that
+	Run: func(e *Evidence, r *Report) {
 		for i := range e.Faults {
 			if f := &e.Faults[i]; f.Early > 0 {
-				r.looked(f.Early)
-				r.breach("", "%d requests to the %s came before the time that it had asked to wait for", f.Early, f.Target)
+				r.Looked(f.Early)
+				r.Breach("", "%d requests to the %s came before the time that it had asked to wait for", f.Early, f.Target)
 			}
 		}
 	},

@@ -12,12 +12,12 @@ const leastRetries = 10
 
 // Needless messages from a worker or the sweeper lose no email, so no other check finds them.
 // But they can overload the broker.
-var messagesHaveAReason = rule{
-	name:      "messages-have-a-reason",
-	statement: "Without a fault of a process, the database or the broker, an email causes one message for each attempt, and one more at most. A retry does not give its message back to the broker. An instance that cannot reach its provider may leave a message to another one.",
+var messagesHaveAReason = Check{
+	Name:      "messages-have-a-reason",
+	Statement: "Without a fault of a process, the database or the broker, an email causes one message for each attempt, and one more at most. A retry does not give its message back to the broker. An instance that cannot reach its provider may leave a message to another one.",
 	needs:     needsWAL,
-	rare:      true, // nothing can be said where such a fault acted
-	check: func(e *Evidence, r *report) {
+	IfEmpty:   EmptyPasses, // nothing can be said where such a fault acted
+	Run: func(e *Evidence, r *Report) {
 		// monolithd counts the due rows that it reads as deliveries, and each of several processes may read the same ones.
 		if e.Meta.Params[evidence.ParamSystem] == Monolith && len(e.senders) > 1 {
 			return
@@ -51,11 +51,11 @@ var messagesHaveAReason = rule{
 		withdrawn := e.returnedByWithdrawal()
 		reasons += withdrawn
 		returned -= float64(withdrawn)
-		r.looked(int(delivered))
+		r.Looked(int(delivered))
 		if int(delivered) > reasons {
-			r.missed(e, e.Start, e.End, "", "the broker delivered %.0f messages, and all attempts and emails together explain %d", delivered, reasons)
+			r.Missed(e.Start, e.End, "", "the broker delivered %.0f messages, and all attempts and emails together explain %d", delivered, reasons)
 		} else if retries >= leastRetries && int(returned) >= retries && !e.brokerOrDatabaseBroke() {
-			r.missed(e, e.Start, e.End, "", "%.0f messages were given back to the broker, for %d retries: a retry must wait in a retry queue", returned, retries)
+			r.Missed(e.Start, e.End, "", "%.0f messages were given back to the broker, for %d retries: a retry must wait in a retry queue", returned, retries)
 		}
 	},
 }

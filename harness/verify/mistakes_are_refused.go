@@ -5,11 +5,11 @@ import "mailproof/harness/evidence"
 // refusal is the operation of a customer whose request cannot be carried out.
 const refusal = "refusal"
 
-var mistakesAreRefused = rule{
-	name:      "mistakes-are-refused",
-	statement: "A request that cannot be carried out is refused, and the response says what is wrong with it. A valid request for a message is accepted, even when it is repeated, and so is the unsubscribe link.",
-	rare:      true, // one customer in twenty makes one
-	check: func(e *Evidence, r *report) {
+var mistakesAreRefused = Check{
+	Name:      "mistakes-are-refused",
+	Statement: "A request that cannot be carried out is refused, and the response says what is wrong with it. A valid request for a message is accepted, even when it is repeated, and so is the unsubscribe link.",
+	IfEmpty:   EmptyPasses, // one customer in twenty makes one
+	Run: func(e *Evidence, r *Report) {
 		for i := range e.Ops {
 			o := &e.Ops[i]
 			if m := e.Mails[o.Key]; m != nil && e.templateRefusal(m) != "" {
@@ -17,17 +17,17 @@ var mistakesAreRefused = rule{
 			}
 			afterCancel := o.Terms.Way == evidence.ByCommand && o.Terms.Reminds != ""
 			if o.Name == evidence.OpNotify && o.Refused() && !afterCancel && (o.Terms.ExpiresAt.IsZero() || e.Monotonic(o.Terms.ExpiresAt) > o.Return+sameInstant) {
-				r.breach(o.Key, "a valid request was refused: %s", o.Err)
+				r.Breach(o.Key, "a valid request was refused: %s", o.Err)
 			}
 			if o.Name == evidence.OpUnsubscribe && o.Refused() {
-				r.breach(o.Key, "its unsubscribe link was refused: %s", o.Err)
+				r.Breach(o.Key, "its unsubscribe link was refused: %s", o.Err)
 			}
 			if o.Name != refusal || o.Outcome == evidence.OpUnknown {
 				continue
 			}
-			r.looked(1)
+			r.Looked(1)
 			if o.Outcome != evidence.OpOK {
-				r.slowed(e, between(o.Call, o.Return), o.Key, "%s", o.Err)
+				r.Slowed(between(o.Call, o.Return), o.Key, "%s", o.Err)
 			}
 		}
 	},

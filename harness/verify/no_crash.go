@@ -14,13 +14,13 @@ import (
 // NoCrash is the name of the check whose findings are crashes, recovered panics included.
 const NoCrash = "no-crash"
 
-var noCrash = rule{
-	name:      NoCrash,
-	statement: "No process of the system ends by itself, and none reports a panic: only the harness ends them.",
-	check: func(e *Evidence, r *report) {
+var noCrash = Check{
+	Name:      NoCrash,
+	Statement: "No process of the system ends by itself, and none reports a panic: only the harness ends them.",
+	Run: func(e *Evidence, r *Report) {
 		// A panic comes before the end of its process, because it names the cause.
 		for _, log := range e.Final.Logs {
-			r.looked(log.Lines)
+			r.Looked(log.Lines)
 			findPanics(log, r)
 		}
 		terminated := map[int]int{}
@@ -29,14 +29,14 @@ var noCrash = rule{
 			if p.At > e.Final.At {
 				break // the run is over and the system is being stopped
 			}
-			r.looked(1)
+			r.Looked(1)
 			if p.Event == "terminated" {
 				terminated[p.PID]++
 			}
 			// Only a second SIGTERM allows an exit with an error.
 			asked := terminated[p.PID] > 1 || terminated[p.PID] == 1 && p.Detail == "exit status 0"
 			if p.Event == "exited" && !asked && !e.atCrashPoint(p) {
-				r.slowed(e, e.slowExit(p, terminated[p.PID] > 0), "", "%s (pid %d) ended by itself at %s: %s", p.Name, p.PID, e.ms(p.At), p.Detail)
+				r.Slowed(e.slowExit(p, terminated[p.PID] > 0), "", "%s (pid %d) ended by itself at %s: %s", p.Name, p.PID, e.ms(p.At), p.Detail)
 			}
 		}
 	},
@@ -53,7 +53,7 @@ func (e *Evidence) slowExit(p *evidence.Process, terminated bool) evidence.Span 
 }
 
 // findPanics reports each different panic of a log once.
-func findPanics(log evidence.Log, r *report) {
+func findPanics(log evidence.Log, r *Report) {
 	var all []string
 	for _, entry := range log.Panics {
 		if text := describePanic(entry); !slices.Contains(all, text) {
@@ -65,7 +65,7 @@ func findPanics(log evidence.Log, r *report) {
 		often = fmt.Sprintf("; %d entries of its log mention a panic", log.PanicEntries)
 	}
 	for _, text := range all {
-		r.breach("", "%s logged a panic: %s%s", log.Process, text, often)
+		r.Breach("", "%s logged a panic: %s%s", log.Process, text, often)
 	}
 }
 

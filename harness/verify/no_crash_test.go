@@ -21,7 +21,7 @@ func TestAPanicIsReportedOnceWithItsMessageAndLine(t *testing.T) {
 		require.NoError(t, err)
 		return string(line)
 	}
-	var r report
+	var r Report
 	findPanics(evidence.Log{
 		Process: "notifyd-1", PanicEntries: 110,
 		Panics: []string{
@@ -37,11 +37,11 @@ func TestAPanicIsReportedOnceWithItsMessageAndLine(t *testing.T) {
 
 func TestTheListedFindingsOfACheckIncludeItsWorst(t *testing.T) {
 	t.Parallel()
-	check := rule{name: "many", check: func(_ *Evidence, r *report) {
+	check := Check{Name: "many", Run: func(_ *Evidence, r *Report) {
 		for range MaxFindings {
 			r.out.Findings = append(r.out.Findings, Finding{Verdict: Invalid})
 		}
-		r.breach("", "the last one fails")
+		r.Breach("", "the last one fails")
 	}}
 	var res Result
 	evaluateOne(&Evidence{History: &evidence.History{Final: &evidence.Final{}}}, check, &res)

@@ -8,10 +8,10 @@ import (
 )
 
 // Without this check, a mail server that deduplicates would hide a system that sends every email ten times.
-var noNeedlessSend = rule{
-	name:      "no-needless-send",
-	statement: "An email is sent again only if every earlier attempt was rejected, or its outcome could not be known or recorded. Duplicates that the mail server dropped count too.",
-	check: func(e *Evidence, r *report) {
+var noNeedlessSend = Check{
+	Name:      "no-needless-send",
+	Statement: "An email is sent again only if every earlier attempt was rejected, or its outcome could not be known or recorded. Duplicates that the mail server dropped count too.",
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			var dots []*evidence.Attempt
 			for _, a := range m.Attempts {
@@ -19,11 +19,11 @@ var noNeedlessSend = rule{
 					dots = append(dots, a)
 				}
 			}
-			r.looked(1)
+			r.Looked(1)
 			slices.SortStableFunc(dots, byDot)
 			for i := 1; i < len(dots); i++ {
 				if a := e.settledBefore(m, dots[:i], dots[i]); a != nil {
-					r.slowed(e, e.unrecorded(m, a, min(a.From, dots[i].From)), m.Key, "attempt %d was sent, although nothing kept the system from knowing and recording the outcome of attempt %d (%s)%s",
+					r.Slowed(e.unrecorded(m, a, min(a.From, dots[i].From)), m.Key, "attempt %d was sent, although nothing kept the system from knowing and recording the outcome of attempt %d (%s)%s",
 						dots[i].ID, a.ID, replyOf(a), e.stoppedDuring(m, a))
 				}
 			}

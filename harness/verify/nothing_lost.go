@@ -9,25 +9,25 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var nothingLost = rule{
-	name:      "nothing-lost",
-	statement: "Every confirmed email is delivered, cancelled on request, or visible to an operator with an alert: as DEAD, UNKNOWN, EXPIRED, a dead outbox event or a parked event. An email that waits while nothing handles it is lost.",
-	check: func(e *Evidence, r *report) {
+var nothingLost = Check{
+	Name:      "nothing-lost",
+	Statement: "Every confirmed email is delivered, cancelled on request, or visible to an operator with an alert: as DEAD, UNKNOWN, EXPIRED, a dead outbox event or a parked event. An email that waits while nothing handles it is lost.",
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			switch m.Asked() {
 			case evidence.OpOK:
-				r.looked(1)
+				r.Looked(1)
 			case evidence.OpUnknown:
 				// The confirmation took effect only if it left a row.
 				if len(m.Rows) == 0 && len(m.Outbox) == 0 {
 					return
 				}
-				r.looked(1)
+				r.Looked(1)
 			default:
 				return
 			}
 			if lost, why := e.lost(m); lost {
-				r.slowed(e, e.stillOnItsWay(m), m.Key, "confirmed and not delivered: %s", why)
+				r.Slowed(e.stillOnItsWay(m), m.Key, "confirmed and not delivered: %s", why)
 			}
 		})
 	},

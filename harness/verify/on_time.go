@@ -24,18 +24,18 @@ const (
 	leastWaits = 20
 )
 
-var onTime = rule{
-	name:      "on-time",
-	statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on, and after what a scheduled one waits for: the backlog of events, and the relay after an outage of Kafka or a pause. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. A restart counts as a fault until the process logs that it is ready, for at most 20 s.",
+var onTime = Check{
+	Name:      "on-time",
+	Statement: "Of the tickets that no fault delays, 95 % are claimed within 5 s. So are 95 % of the other messages, from their send_after on, and after what a scheduled one waits for: the backlog of events, and the relay after an outage of Kafka or a pause. Of the tickets that no fault of the whole run can delay, at most two take over 15 s. If the faults say which emails they delay, the limit applies to the delivery. Retries are claimed when they are due. A restart counts as a fault until the process logs that it is ready, for at most 20 s.",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		var tickets, others, stragglers []wait
 		retries := map[string][]wait{} // number of the attempt → its waits
 		e.mails(func(m *Mail) {
 			if m.Campaign != "" {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			if w, ok := e.ticketTime(m); ok && m.terms == (evidence.Terms{}) {
 				tickets = append(tickets, w)
 				if w.lasted > farTooLate && !e.brokenBetween(m, e.Start, e.End, serverDatabase, serverBroker, serverTopic, serverMail) {
@@ -51,22 +51,22 @@ var onTime = rule{
 		checkWaits(e, "tickets", tickets, r)
 		if len(stragglers) >= leastFarTooLate && !e.Before3() {
 			w := stragglers[0]
-			r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d tickets took longer than %s, and no fault of the whole run can delay them%s",
+			r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d tickets took longer than %s, and no fault of the whole run can delay them%s",
 				len(stragglers), farTooLate, e.slowestHop(stragglers, farTooLate))
 		}
 		checkWaits(e, "SMS, reminders and messages of other services", others, r)
 		for _, n := range slices.Sorted(maps.Keys(retries)) {
 			if w, ok := reachedBy(retries[n], 0.9); ok && w.lasted > e.shared(promptRetry, w) {
-				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "nine in ten of the %d emails that were due for attempt %s were claimed %s late or later; they spent that time in the queue",
+				r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "nine in ten of the %d emails that were due for attempt %s were claimed %s late or later; they spent that time in the queue",
 					len(retries[n]), n, w.lasted.Round(time.Millisecond))
 			}
 		}
 	},
 }
 
-func checkWaits(e *Evidence, what string, waits []wait, r *report) {
+func checkWaits(e *Evidence, what string, waits []wait, r *Report) {
 	if w, ok := reachedBy(waits, 0.05); ok && w.lasted > e.shared(ticketBound, w) {
-		r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d %s that no fault delays took %s or longer%s",
+		r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d %s that no fault delays took %s or longer%s",
 			len(waits), what, w.lasted.Round(time.Millisecond), e.slowestHop(waits, ticketBound))
 	}
 }

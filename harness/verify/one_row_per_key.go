@@ -1,16 +1,16 @@
 package verify
 
-var oneRowPerKey = rule{
-	name:      "one-row-per-key",
-	statement: "However often its event arrives, an email has one row (AC1).",
-	check: func(e *Evidence, r *report) {
+var oneRowPerKey = Check{
+	Name:      "one-row-per-key",
+	Statement: "However often its event arrives, an email has one row (AC1).",
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			if len(m.Rows)+len(m.Transitions) == 0 {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			if n := max(len(m.Rows), m.rowsMade()); n > 1 {
-				r.breach(m.Key, "%d rows were made for one key", n)
+				r.Breach(m.Key, "%d rows were made for one key", n)
 			}
 		})
 	},

@@ -9,24 +9,24 @@ import (
 
 // providerIDIsOwn looks for the id in what the mail server said of the email: the
 // reply to an attempt, or the Message-ID under which its log lists the email.
-var providerIDIsOwn = rule{
-	name:      "provider-id-is-own",
-	statement: "A SENT row holds the id that the mail server gave to an accepted attempt of the same email; no other row holds one.",
-	check: func(e *Evidence, r *report) {
+var providerIDIsOwn = Check{
+	Name:      "provider-id-is-own",
+	Statement: "A SENT row holds the id that the mail server gave to an accepted attempt of the same email; no other row holds one.",
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			for _, row := range m.Rows {
-				r.looked(1)
+				r.Looked(1)
 				id := row.ProviderID
 				names := func(a *evidence.Attempt) bool {
 					return (a.Stored || a.Deduplicated || accepted(a)) && (containsWord(a.Reply, id) || containsWord(a.MessageID, id))
 				}
 				switch {
 				case id == "" && row.State == sent && !m.foundByOperator():
-					r.breach(m.Key, "the row is SENT and holds no id of the mail server")
+					r.Breach(m.Key, "the row is SENT and holds no id of the mail server")
 				case id != "" && row.State != sent:
-					r.breach(m.Key, "the row is %s and holds the mail server's id %q", row.State, id)
+					r.Breach(m.Key, "the row is %s and holds the mail server's id %q", row.State, id)
 				case id != "" && !slices.ContainsFunc(m.Attempts, names):
-					r.breach(m.Key, "the row holds the mail server's id %q, which no accepted attempt of this email was given", id)
+					r.Breach(m.Key, "the row holds the mail server's id %q, which no accepted attempt of this email was given", id)
 				}
 			}
 		})

@@ -6,22 +6,22 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var queueConservation = rule{
-	name:      "queue-conservation",
-	statement: "When the system is idle, every queue is empty but the dead-letter queue, which holds the dead emails.",
+var queueConservation = Check{
+	Name:      "queue-conservation",
+	Statement: "When the system is idle, every queue is empty but the dead-letter queue, which holds the dead emails.",
 	needs:     needsQueues,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		for i := range e.Final.Queues {
-			r.looked(1)
+			r.Looked(1)
 			checkQueue(e, &e.Final.Queues[i], r)
 		}
 	},
 }
 
-func checkQueue(e *Evidence, q *evidence.QueueState, r *report) {
+func checkQueue(e *Evidence, q *evidence.QueueState, r *Report) {
 	if strings.HasSuffix(q.Name, "dlq") {
 		if q.Messages != len(e.Final.DLQ) || q.Unacked != 0 {
-			r.behind(e, "", "queue %s counts %d messages (%d unacked), and %d could be read", q.Name, q.Messages, q.Unacked, len(e.Final.DLQ))
+			r.Behind("", "queue %s counts %d messages (%d unacked), and %d could be read", q.Name, q.Messages, q.Unacked, len(e.Final.DLQ))
 		}
 		return
 	}
@@ -31,6 +31,6 @@ func checkQueue(e *Evidence, q *evidence.QueueState, r *report) {
 	// messages alone shows what at-least-once dead-lettering holds back: it is
 	// neither ready nor unacked.
 	if q.Messages != 0 || q.Ready != 0 || q.Unacked != 0 {
-		r.behind(e, "", "queue %s is not empty although the system is idle: %d messages, %d ready, %d unacked", q.Name, q.Messages, q.Ready, q.Unacked)
+		r.Behind("", "queue %s is not empty although the system is idle: %d messages, %d ready, %d unacked", q.Name, q.Messages, q.Ready, q.Unacked)
 	}
 }

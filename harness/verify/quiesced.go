@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-var quiesced = rule{
-	name:      "quiesced",
-	statement: "After the last fault is removed, every email reaches a final state within the time limit.",
-	check:     checkQuiesced,
+var quiesced = Check{
+	Name:      "quiesced",
+	Statement: "After the last fault is removed, every email reaches a final state within the time limit.",
+	Run:       checkQuiesced,
 }
 
-func checkQuiesced(e *Evidence, r *report) {
+func checkQuiesced(e *Evidence, r *Report) {
 	e.mails(func(m *Mail) {
-		r.looked(1)
+		r.Looked(1)
 		if !e.waiting(m) {
 			return
 		}
 		left := e.unfinished(m)
 		if e.LeftBroken() {
-			r.find(Invalid, m.Key, "%s", left.why)
+			r.Find(Invalid, m.Key, "%s", left.why)
 			return
 		}
 		if !left.stalled {
-			r.find(Undecided, m.Key, "%s", left.why)
+			r.Find(Undecided, m.Key, "%s", left.why)
 			return
 		}
 		if lost, _ := e.lost(m); lost {
 			return // one breach, one finding: nothing-lost has it
 		}
-		r.slowed(e, e.stillOnItsWay(m), m.Key, "%s", left.why)
+		r.Slowed(e.stillOnItsWay(m), m.Key, "%s", left.why)
 	})
 }
 

@@ -10,13 +10,13 @@ import (
 // alone is no majority.
 const members = 3
 
-var quorumQueues = rule{
-	name:      "quorum-queues",
-	statement: "Every queue is a quorum queue with a leader and three members (one on the light servers), as the broker itself lists it (AC2). Main queues dead-letter to the dead-letter exchange, and retry queues to the main exchange, both at least once.",
+var quorumQueues = Check{
+	Name:      "quorum-queues",
+	Statement: "Every queue is a quorum queue with a leader and three members (one on the light servers), as the broker itself lists it (AC2). Main queues dead-letter to the dead-letter exchange, and retry queues to the main exchange, both at least once.",
 	needs:     needsQueues,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		for i := range e.Final.Queues {
-			r.looked(1)
+			r.Looked(1)
 			checkReplicated(e, &e.Final.Queues[i], r)
 			checkDeadLettering(&e.Final.Queues[i], r)
 		}
@@ -37,33 +37,33 @@ func deadLetterExchange(queue string) string {
 	}
 }
 
-func checkDeadLettering(q *evidence.QueueState, r *report) {
+func checkDeadLettering(q *evidence.QueueState, r *Report) {
 	want := deadLetterExchange(q.Name)
 	if q.DeadLettering == nil || want == "" {
 		return
 	}
 	switch got := q.DeadLettering; {
 	case got.Exchange == "":
-		r.breach("", "queue %s has no x-dead-letter-exchange, so the broker drops its dead letters", q.Name)
+		r.Breach("", "queue %s has no x-dead-letter-exchange, so the broker drops its dead letters", q.Name)
 	case got.Exchange != want:
-		r.breach("", "queue %s dead-letters to %s, not to %s", q.Name, got.Exchange, want)
+		r.Breach("", "queue %s dead-letters to %s, not to %s", q.Name, got.Exchange, want)
 	case got.Strategy != "at-least-once" || got.Overflow != "reject-publish": // RabbitMQ ignores the first without the second
-		r.breach("", "queue %s can lose dead letters: x-dead-letter-strategy is %q and x-overflow %q, and they must be at-least-once and reject-publish",
+		r.Breach("", "queue %s can lose dead letters: x-dead-letter-strategy is %q and x-overflow %q, and they must be at-least-once and reject-publish",
 			q.Name, got.Strategy, got.Overflow)
 	}
 }
 
-func checkReplicated(e *Evidence, q *evidence.QueueState, r *report) {
+func checkReplicated(e *Evidence, q *evidence.QueueState, r *Report) {
 	want := members
 	if e.Meta.Params[evidence.ParamLightServers] != "" {
 		want = 1
 	}
 	switch {
 	case q.Type != "quorum":
-		r.breach("", "queue %s is a %s queue, not a quorum queue", q.Name, q.Type)
+		r.Breach("", "queue %s is a %s queue, not a quorum queue", q.Name, q.Type)
 	case q.Members != want:
-		r.breach("", "queue %s has %d members, not %d", q.Name, q.Members, want)
+		r.Breach("", "queue %s has %d members, not %d", q.Name, q.Members, want)
 	case q.Leader == "":
-		r.slowed(e, between(e.bound(), e.End), "", "queue %s has no leader", q.Name)
+		r.Slowed(between(e.bound(), e.End), "", "queue %s has no leader", q.Name)
 	}
 }

@@ -2,14 +2,14 @@ package verify
 
 import "mailproof/harness/evidence"
 
-var relayComplete = rule{
-	name:      "relay-complete",
-	statement: "Every committed outbox row is in the topic. None is marked as published without a record. The events of one booking first appear in the order in which they were committed.",
+var relayComplete = Check{
+	Name:      "relay-complete",
+	Statement: "Every committed outbox row is in the topic. None is marked as published without a record. The events of one booking first appear in the order in which they were committed.",
 	needs:     needsTopic,
-	check:     checkRelay,
+	Run:       checkRelay,
 }
 
-func checkRelay(e *Evidence, r *report) {
+func checkRelay(e *Evidence, r *Report) {
 	if why := e.missing(needsOutbox); why != "" {
 		r.skip("%s", why)
 		return
@@ -18,7 +18,7 @@ func checkRelay(e *Evidence, r *report) {
 	last := map[string]*evidence.OutboxLeft{} // booking → its latest row seen that is in the topic
 	for i := range e.Final.Outbox {
 		o := &e.Final.Outbox[i]
-		r.looked(1)
+		r.Looked(1)
 		rec := first[o.EventID]
 		if rec == nil {
 			checkUnrelayed(e, o, r)
@@ -27,9 +27,9 @@ func checkRelay(e *Evidence, r *report) {
 		if before := last[o.Booking]; before != nil {
 			b := first[before.EventID]
 			if b.Partition != rec.Partition {
-				r.breach(o.Key, "events %s and %s of booking %s went to partitions %d and %d", before.EventID, o.EventID, o.Booking, b.Partition, rec.Partition)
+				r.Breach(o.Key, "events %s and %s of booking %s went to partitions %d and %d", before.EventID, o.EventID, o.Booking, b.Partition, rec.Partition)
 			} else if b.Offset > rec.Offset {
-				r.breach(o.Key, "event %s overtook %s of booking %s (offsets %d and %d)", o.EventID, before.EventID, o.Booking, rec.Offset, b.Offset)
+				r.Breach(o.Key, "event %s overtook %s of booking %s (offsets %d and %d)", o.EventID, before.EventID, o.Booking, rec.Offset, b.Offset)
 			}
 		}
 		last[o.Booking] = o
@@ -47,13 +47,13 @@ func firstRecords(topic []evidence.TopicRecord) map[string]*evidence.TopicRecord
 	return first
 }
 
-func checkUnrelayed(e *Evidence, o *evidence.OutboxLeft, r *report) {
+func checkUnrelayed(e *Evidence, o *evidence.OutboxLeft, r *Report) {
 	switch {
 	case o.Published:
-		r.breach(o.Key, "event %s is marked published, and the topic holds no record of it", o.EventID)
+		r.Breach(o.Key, "event %s is marked published, and the topic holds no record of it", o.EventID)
 	case o.Dead, e.Final.Pending[o.Key] != "":
 		// nothing-lost wants its alert; quiesced evaluates what still waits.
 	default:
-		r.behind(e, o.Key, "event %s was committed and never published", o.EventID)
+		r.Behind(o.Key, "event %s was committed and never published", o.EventID)
 	}
 }

@@ -13,11 +13,11 @@ import (
 const publishTolerance = time.Second
 
 // repeatsExplained leaves out what the harness itself put on the topic.
-var repeatsExplained = rule{
-	name:      "repeats-explained",
-	statement: "The system publishes an event once. A repeat needs a fault of the publishing service, its database or Kafka before the event was marked as published.",
+var repeatsExplained = Check{
+	Name:      "repeats-explained",
+	Statement: "The system publishes an event once. A repeat needs a fault of the publishing service, its database or Kafka before the event was marked as published.",
 	needs:     needsTopic,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		marks, relays := e.outboxMarks(), e.relays()
 		first := map[string]*evidence.TopicRecord{}
 		topic := slices.Clone(e.Final.Topic)
@@ -27,7 +27,7 @@ var repeatsExplained = rule{
 			if rec.EventID == "" || rec.Producer != "" {
 				continue
 			}
-			r.looked(1)
+			r.Looked(1)
 			before := first[rec.EventID]
 			if before == nil {
 				first[rec.EventID] = rec
@@ -40,7 +40,7 @@ var repeatsExplained = rule{
 			if e.relayAffected(relays, before.At-sameInstant, until+sameInstant) {
 				continue
 			}
-			r.slowed(e, between(before.At, until), rec.Key, "event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
+			r.Slowed(between(before.At, until), rec.Key, "event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
 				rec.EventID, (rec.At-before.At)/1e6, rec.Partition, before.Offset, rec.Offset)
 		}
 	},

@@ -15,10 +15,10 @@ const (
 	bounced = "bounced"
 )
 
-var reportedStatusIsTrue = rule{
-	name:      "reported-status-is-true",
-	statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), also after a replay. It covers the emails that an operator sent again.",
-	check: func(e *Evidence, r *report) {
+var reportedStatusIsTrue = Check{
+	Name:      "reported-status-is-true",
+	Statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), also after a replay. It covers the emails that an operator sent again.",
+	Run: func(e *Evidence, r *Report) {
 		if e.Final.Reported == nil && !e.withoutBookings() {
 			r.skip("the reported status was not recorded")
 			return
@@ -30,16 +30,16 @@ var reportedStatusIsTrue = rule{
 			if !asked || len(m.Rows) == 0 || slices.ContainsFunc(all, e.waiting) {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			if want := all.mayBeReported(e.Meta.Params[evidence.ParamReportsReplays] != ""); !slices.Contains(want, got) {
 				beforeResend := len(all) > 1 && (got == failed || got == bounced)
 				behind := got == pending || got == failed && m.deaths() > 0 || got == sent && all.has(sent)
 				text := fmt.Sprintf("the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
 					got, strings.Join(all.states(), ", sent again: "), all.copies(), strings.Join(want, " or "))
 				if behind || beforeResend {
-					r.behind(e, m.Key, "%s", text)
+					r.Behind(m.Key, "%s", text)
 				} else {
-					r.breach(m.Key, "%s", text)
+					r.Breach(m.Key, "%s", text)
 				}
 			}
 		})
@@ -83,15 +83,15 @@ func (m *Mail) arrived() bool {
 
 // checkAnswers evaluates the statuses that were reported during the run. Cancelled and sent are
 // final, so they must still be true at the end.
-func checkAnswers(all sendings, r *report) {
+func checkAnswers(all sendings, r *Report) {
 	for _, o := range all[0].Ops {
 		if o.Answer == "" || o.Name == evidence.OpReplace { // transactions-are-kept has those
 			continue
 		}
-		r.looked(1)
+		r.Looked(1)
 		copies := all.copies()
 		if o.Answer == cancelled && copies > 0 || (o.Answer == sent || o.Answer == tooLate) && copies == 0 && !slices.ContainsFunc(all, (*Mail).discarded) {
-			r.breach(all[0].Key, "the reported status was %q, and the mail server has %d copies", o.Answer, copies)
+			r.Breach(all[0].Key, "the reported status was %q, and the mail server has %d copies", o.Answer, copies)
 		}
 	}
 }

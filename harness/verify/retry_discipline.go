@@ -12,10 +12,10 @@ import (
 // reply. On a busy machine the client may act first.
 const retrySlack = 50 * time.Millisecond
 
-var retryDiscipline = rule{
-	name:      "retry-discipline",
-	statement: "After a temporary failure, an email waits for its retry delay, unless it tries the other provider. After an unknown outcome under at-least-once, it may wait for the second delay, if a log reader or a webhook can report it meanwhile. A log reader may put that retry off, and its proof of absence ends the wait. After a permanent failure, it gets no further attempt. No email gets more attempts than configured. A reply about the rate or the account is neither kind of failure.",
-	check: func(e *Evidence, r *report) {
+var retryDiscipline = Check{
+	Name:      "retry-discipline",
+	Statement: "After a temporary failure, an email waits for its retry delay, unless it tries the other provider. After an unknown outcome under at-least-once, it may wait for the second delay, if a log reader or a webhook can report it meanwhile. A log reader may put that retry off, and its proof of absence ends the wait. After a permanent failure, it gets no further attempt. No email gets more attempts than configured. A reply about the rate or the account is neither kind of failure.",
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			checkGaps(e, m, r)
 			checkDueTimes(e, m, r)
@@ -28,7 +28,7 @@ var retryDiscipline = rule{
 // checkLimit counts the claims in the log. Without a log it counts attempts that were rejected
 // or reached the dot. Any other may be a dead kept connection, which the client replaces within
 // one attempt.
-func checkLimit(e *Evidence, m *Mail, r *report) {
+func checkLimit(e *Evidence, m *Mail, r *Report) {
 	limit := e.limit(m)
 	if limit == 0 || m.wasReplayed() {
 		return
@@ -37,7 +37,7 @@ func checkLimit(e *Evidence, m *Mail, r *report) {
 		for i := range m.Transitions {
 			tr := &m.Transitions[i]
 			if n, ok := number(tr.New, e.Columns.Mails.Attempts); ok && tr.claim && int(n) > limit {
-				r.slowed(e, e.overruns(m), m.Key, "claimed for attempt %d, %d are allowed (commit %d)", n, limit, tr.Order)
+				r.Slowed(e.overruns(m), m.Key, "claimed for attempt %d, %d are allowed (commit %d)", n, limit, tr.Order)
 			}
 		}
 		return
@@ -49,7 +49,7 @@ func checkLimit(e *Evidence, m *Mail, r *report) {
 		}
 	}
 	if made > limit {
-		r.slowed(e, e.overruns(m), m.Key, "%d attempts were made, %d are allowed", made, limit)
+		r.Slowed(e.overruns(m), m.Key, "%d attempts were made, %d are allowed", made, limit)
 	}
 }
 
@@ -75,10 +75,10 @@ func throttled(a *evidence.Attempt) bool {
 }
 
 // checkGaps checks the time between attempts in the mail server's ledger.
-func checkGaps(e *Evidence, m *Mail, r *report) {
+func checkGaps(e *Evidence, m *Mail, r *Report) {
 	number := 0 // of the attempt, counted as the system counts it, or fewer
 	for i, a := range m.Attempts {
-		r.looked(1)
+		r.Looked(1)
 		if !counts(a) || i+1 < len(m.Attempts) && e.inRun(a) {
 			continue
 		}
@@ -95,7 +95,7 @@ func checkGaps(e *Evidence, m *Mail, r *report) {
 			if e.faultBeforeSettled(m, a, next.From) != "" || m.byOlderHolder(a, next) {
 				continue
 			}
-			r.slowed(e, e.overruns(m), m.Key, "attempt %d was made after attempt %d had got a permanent error: %s", next.ID, a.ID, a.Reply)
+			r.Slowed(e.overruns(m), m.Key, "attempt %d was made after attempt %d had got a permanent error: %s", next.ID, a.ID, a.Reply)
 			continue
 		}
 		checkGap(e, m, a, next, number, r)
@@ -130,7 +130,7 @@ func (m *Mail) byOlderHolder(a, next *evidence.Attempt) bool {
 	return before >= 2
 }
 
-func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *report) {
+func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *Report) {
 	// An attempt that was cut short by a fault comes again when its lease is
 	// over; single-flight evaluates that.
 	if accepted(a) || e.causesFailover(a) || e.triesOther(a, next) || e.faultBeforeSettled(m, a, next.From) != "" {
@@ -152,7 +152,7 @@ func checkGap(e *Evidence, m *Mail, a, next *evidence.Attempt, number int, r *re
 	}
 	want := leastDelay(e.Meta.RetryDelays, number)
 	if got := time.Duration(next.From - over); got < want-retrySlack {
-		r.slowed(e, e.overruns(m), m.Key, "attempt %d began %s after attempt %d was over, the delay is %s", next.ID, got.Round(time.Millisecond), a.ID, want)
+		r.Slowed(e.overruns(m), m.Key, "attempt %d began %s after attempt %d was over, the delay is %s", next.ID, got.Round(time.Millisecond), a.ID, want)
 	}
 }
 
@@ -187,7 +187,7 @@ const leastPostponed = 5 * time.Second
 // checkDelays finds a retry that is scheduled much later than configured (AC4). checkGap finds
 // one that is too early. A longer delay is allowed after a reply about the sender, or while the
 // mail server was unavailable.
-func checkDelays(e *Evidence, m *Mail, r *report) {
+func checkDelays(e *Evidence, m *Mail, r *Report) {
 	delays, c := e.Meta.RetryDelays, e.Columns.Mails
 	if len(delays) == 0 || c.NextAttemptAt == "" || slices.ContainsFunc(m.Attempts, aboutSender) {
 		return
@@ -203,7 +203,7 @@ func checkDelays(e *Evidence, m *Mail, r *report) {
 		if !ok || n < 1 && !postponed || err != nil {
 			continue // checkDueTimes reads it again
 		}
-		r.looked(1)
+		r.Looked(1)
 		want := max(slices.Max(delays), leastPostponed)
 		if !postponed {
 			want = delays[min(int(n), len(delays))-1]
@@ -212,7 +212,7 @@ func checkDelays(e *Evidence, m *Mail, r *report) {
 			want = max(want, delays[1])
 		}
 		if got := due.Sub(tr.CommitAt); got > want+delaySlack && !slices.ContainsFunc(claim.attempts, e.inRun) {
-			r.slowed(e, claim.held(), m.Key, "it is put off for %s after %d attempts, the delay is %s (commit %d)", got.Round(time.Millisecond), n, want, tr.Order)
+			r.Slowed(claim.held(), m.Key, "it is put off for %s after %d attempts, the delay is %s (commit %d)", got.Round(time.Millisecond), n, want, tr.Order)
 		}
 	}
 }
@@ -232,7 +232,7 @@ func (e *Evidence) mayAwaitEvidence(m *Mail, c claim) bool {
 
 // checkDueTimes evaluates on the log: no claim commits before the row was due.
 // Both times are the database's.
-func checkDueTimes(e *Evidence, m *Mail, r *report) {
+func checkDueTimes(e *Evidence, m *Mail, r *Report) {
 	c := e.Columns.Mails
 	for i := range m.Transitions {
 		tr := &m.Transitions[i]
@@ -240,20 +240,20 @@ func checkDueTimes(e *Evidence, m *Mail, r *report) {
 			continue
 		}
 		if early := m.SendAfter.Sub(tr.CommitAt); early > 0 && m.Campaign != "" {
-			r.breach(m.Key, "claimed %s before its campaign may be sent (commit %d)", early.Round(time.Millisecond), tr.Order)
+			r.Breach(m.Key, "claimed %s before its campaign may be sent (commit %d)", early.Round(time.Millisecond), tr.Order)
 		}
 		due, ok := tr.Before[c.NextAttemptAt]
 		if !ok {
 			continue
 		}
-		r.looked(1)
+		r.Looked(1)
 		at, err := parsePGTime(due)
 		if err != nil {
-			r.find(HarnessError, m.Key, "column %s: %v", c.NextAttemptAt, err)
+			r.Find(HarnessError, m.Key, "column %s: %v", c.NextAttemptAt, err)
 			continue
 		}
 		if tr.CommitAt.Before(at) {
-			r.breach(m.Key, "claimed %s before it was due (commit %d)", at.Sub(tr.CommitAt).Round(time.Millisecond), tr.Order)
+			r.Breach(m.Key, "claimed %s before it was due (commit %d)", at.Sub(tr.CommitAt).Round(time.Millisecond), tr.Order)
 		}
 	}
 }

@@ -7,11 +7,11 @@ import (
 )
 
 // rowIsTrue compares a row's attempts and time of sending with the log and the ledger.
-var rowIsTrue = rule{
-	name:      "row-is-true",
-	statement: "Each claim adds one to the attempts of a row. An attempt is subtracted again only if the mail server never evaluated the email, and always if the connection was refused or a limit of the account was reached. A row becomes SENT after the mail server has read the email, and records that time.",
+var rowIsTrue = Check{
+	Name:      "row-is-true",
+	Statement: "Each claim adds one to the attempts of a row. An attempt is subtracted again only if the mail server never evaluated the email, and always if the connection was refused or a limit of the account was reached. A row becomes SENT after the mail server has read the email, and records that time.",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			for i := range m.Transitions {
 				checkAttemptCount(e, m, i, r)
@@ -21,24 +21,24 @@ var rowIsTrue = rule{
 				checkOutageIsFree(e, m, c, r)
 				// throttle-is-honoured has the replies with Retry-After.
 				if a := e.limitCharged(m, c); a != nil && (a.RetryAfter <= 0 || !throttled(a)) {
-					r.slowed(e, e.overrun(c), m.Key, "attempt %d met a limit of the account (%s), and the row counts it (commit %d)", a.ID, replyOf(a), c.settled.Order)
+					r.Slowed(e.overrun(c), m.Key, "attempt %d met a limit of the account (%s), and the row counts it (commit %d)", a.ID, replyOf(a), c.settled.Order)
 				}
 			}
 		})
 	},
 }
 
-func checkAttemptCount(e *Evidence, m *Mail, i int, r *report) {
+func checkAttemptCount(e *Evidence, m *Mail, i int, r *Report) {
 	tr := &m.Transitions[i]
 	before, ok1 := number(tr.Before, e.Columns.Mails.Attempts)
 	after, ok2 := number(tr.New, e.Columns.Mails.Attempts)
 	if !ok1 || !ok2 {
 		return
 	}
-	r.looked(1)
+	r.Looked(1)
 	switch diff := after - before; {
 	case tr.claim && diff != 1:
-		r.breach(m.Key, "a claim changed the number of attempts from %d to %d (commit %d)", before, after, tr.Order)
+		r.Breach(m.Key, "a claim changed the number of attempts from %d to %d (commit %d)", before, after, tr.Order)
 	case tr.claim || diff == 0:
 	case diff == -1 && tr.From == stSending && i > 0:
 		began := m.Transitions[i-1].At
@@ -46,33 +46,33 @@ func checkAttemptCount(e *Evidence, m *Mail, i int, r *report) {
 			return a.From >= began-sameInstant && a.To <= tr.At && a.DotAt > 0 && !aboutSender(a) && !e.inRun(a) && !e.causesFailover(a)
 		})
 		if evaluated >= 0 {
-			r.slowed(e, e.overruns(m), m.Key, "attempt %d got %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, tr.Order)
+			r.Slowed(e.overruns(m), m.Key, "attempt %d got %q, and the row does not count it (commit %d)", m.Attempts[evaluated].ID, m.Attempts[evaluated].Reply, tr.Order)
 		}
 	default:
-		r.breach(m.Key, "%s → %s changed the number of attempts from %d to %d (commit %d)", orNone(tr.From), tr.To, before, after, tr.Order)
+		r.Breach(m.Key, "%s → %s changed the number of attempts from %d to %d (commit %d)", orNone(tr.From), tr.To, before, after, tr.Order)
 	}
 }
 
 // checkOutageIsFree finds an attempt that the row counts although its worker could not connect.
 // A long outage would then make every email DEAD.
-func checkOutageIsFree(e *Evidence, m *Mail, c claim, r *report) {
+func checkOutageIsFree(e *Evidence, m *Mail, c claim, r *Report) {
 	f := e.connectionRefused(c)
 	if f == nil || c.next != stFailed && c.next != stDead {
 		return
 	}
-	r.looked(1)
+	r.Looked(1)
 	claimed, _ := number(c.New, e.Columns.Mails.Attempts)
 	if after, ok := number(c.settled.New, e.Columns.Mails.Attempts); ok && after >= claimed {
-		r.slowed(e, e.overrun(c), m.Key, "%s refused the connection of attempt %d, and the row counts it (%s)", f.Name, claimed, c.next)
+		r.Slowed(e.overrun(c), m.Key, "%s refused the connection of attempt %d, and the row counts it (%s)", f.Name, claimed, c.next)
 	}
 }
 
 // checkSentTime looks at the transition to SENT.
-func checkSentTime(e *Evidence, m *Mail, tr *Transition, r *report) {
+func checkSentTime(e *Evidence, m *Mail, tr *Transition, r *Report) {
 	if tr.To != stSent || tr.From == stSent {
 		return
 	}
-	r.looked(1)
+	r.Looked(1)
 	var first *evidence.Attempt // that the server read to its end
 	for _, a := range m.Attempts {
 		if a.DotAt > 0 && (first == nil || a.DotAt < first.DotAt) {
@@ -80,7 +80,7 @@ func checkSentTime(e *Evidence, m *Mail, tr *Transition, r *report) {
 		}
 	}
 	if first == nil || first.DotAt > tr.At+sameInstant {
-		r.breach(m.Key, "SENT before the mail server had read the email (commit %d)", tr.Order)
+		r.Breach(m.Key, "SENT before the mail server had read the email (commit %d)", tr.Order)
 		return
 	}
 	column := e.Columns.Mails.SentAt
@@ -89,10 +89,10 @@ func checkSentTime(e *Evidence, m *Mail, tr *Transition, r *report) {
 	}
 	at, err := parsePGTime(tr.New[column])
 	if err != nil {
-		r.breach(m.Key, "SENT, and column %s: %v (commit %d)", column, err, tr.Order)
+		r.Breach(m.Key, "SENT, and column %s: %v (commit %d)", column, err, tr.Order)
 		return
 	}
 	if t := e.Monotonic(at); t < first.From-sameInstant || t > tr.At+sameInstant {
-		r.breach(m.Key, "SENT since %s, and it was sent between %s and %s (commit %d)", e.ms(t), e.ms(first.From), e.ms(tr.At), tr.Order)
+		r.Breach(m.Key, "SENT since %s, and it was sent between %s and %s (commit %d)", e.ms(t), e.ms(first.From), e.ms(tr.At), tr.Order)
 	}
 }

@@ -482,7 +482,7 @@ func (w *world) history() *evidence.History { return evidence.FromRecords(w.all(
 func (w *world) evaluate() verify.Result { return evaluateHistory(w.history()) }
 
 func evaluateHistory(h *evidence.History) verify.Result {
-	return verify.NewEvidence(h, verify.ColumnsOf(h)).Evaluate()
+	return verify.Evaluate(verify.NewEvidence(h, verify.ColumnsOf(h)), nil)
 }
 
 // campaign hands over a campaign of one email for each name.

@@ -1,22 +1,12 @@
 package verify
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
 )
-
-// Each failure says whether a timeout or slowness can explain it, and in which span of time. There are three ways to
-// report one, and no default:
-//
-//   - breach: nothing explains it, such as an email that is gone or a duplicate that the policy forbids;
-//   - missed: a time limit was missed;
-//   - slowed: it can follow from a timeout, such as a further claim, a late count or an email that still waits.
-//
-// No check looks at the machine. [MissedLimit] does that for the last two.
 
 // Slowed returns the finding f as a failure that slowness in the span can explain. The zero span means that the
 // evidence rules slowness out.
@@ -64,48 +54,6 @@ func (e *Evidence) Resent(key string) evidence.Span {
 // excuses reports that the machine was too slow for the finding f to be a failure.
 func (e *Evidence) excuses(f Finding, during evidence.Span) bool {
 	return e.Slowed(f, during).Verdict != Fail
-}
-
-func (r *report) finding(key, format string, args ...any) Finding {
-	return Finding{Invariant: r.rule.name, Key: key, Text: fmt.Sprintf(format, args...)}
-}
-
-// breach reports a failure that no timeout and no slowness can explain.
-func (r *report) breach(key, format string, args ...any) {
-	f := r.finding(key, format, args...)
-	f.Verdict = Fail
-	r.out.Findings = append(r.out.Findings, f)
-}
-
-// missed reports a time limit that began at from and was still missed at to.
-func (r *report) missed(e *Evidence, from, to int64, key, format string, args ...any) {
-	r.out.Findings = append(r.out.Findings, Missed(e.History, r.finding(key, format, args...), from, to))
-}
-
-// slowed reports a failure that slowness in the span can explain: see [Evidence.Slowed].
-func (r *report) slowed(e *Evidence, during evidence.Span, key, format string, args ...any) {
-	r.out.Findings = append(r.out.Findings, e.Slowed(r.finding(key, format, args...), during))
-}
-
-// behind is [report.slowed] for the final state: see [Evidence.Behind].
-func (r *report) behind(e *Evidence, key, format string, args ...any) {
-	r.out.Findings = append(r.out.Findings, e.Behind(r.finding(key, format, args...)))
-}
-
-// find reports what is no failure of the system.
-func (r *report) find(v Verdict, key, format string, args ...any) {
-	r.out.Findings = append(r.out.Findings, NoFailure(r.finding(key, format, args...), v))
-}
-
-// NoFailure returns the finding f with the verdict v. [Fail] is an error of the check, which has not said whether slowness
-// can explain the finding.
-func NoFailure(f Finding, v Verdict) Finding {
-	f.Verdict = v
-	if v == Fail {
-		f.Verdict = HarnessError
-		f.Text += "; the check must report this failure with breach, missed or slowed"
-	}
-	return f
 }
 
 func between(from, to int64) evidence.Span { return evidence.Span{From: from, To: to} }

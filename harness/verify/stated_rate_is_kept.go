@@ -10,12 +10,12 @@ import (
 const ticketsAhead = 4
 
 // statedRateIsKept is a leaky bucket. Its size allows for emails that got their permits in turn, and were delayed together.
-var statedRateIsKept = rule{
-	name:      "stated-rate-is-kept",
-	statement: "All processes together are never further ahead of PROVIDER_RATE than by four emails and those of a second.",
-	rare:      true,
+var statedRateIsKept = Check{
+	Name:      "stated-rate-is-kept",
+	Statement: "All processes together are never further ahead of PROVIDER_RATE than by four emails and those of a second.",
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		rate, err := strconv.ParseFloat(e.setting("PROVIDER_RATE"), 64)
 		// Without the database, each process goes on with what it has last read.
 		mayBeAlone := e.faultOf(serverDatabase, overlaps(e.Start, e.End)) != nil || e.workerAffected(e.Start, e.End)
@@ -29,7 +29,7 @@ var statedRateIsKept = rule{
 			}
 		}
 		slices.Sort(began)
-		r.looked(len(began))
+		r.Looked(len(began))
 		ahead := 0.0
 		emptyAt := e.Start
 		for i := 1; i < len(began); i++ {
@@ -38,7 +38,7 @@ var statedRateIsKept = rule{
 				emptyAt = began[i]
 			}
 			if ahead > rate+ticketsAhead {
-				r.slowed(e, between(emptyAt, began[i]), "", "at %s the senders were %.0f emails ahead of the stated %g a second", e.ms(began[i]), ahead, rate)
+				r.Slowed(between(emptyAt, began[i]), "", "at %s the senders were %.0f emails ahead of the stated %g a second", e.ms(began[i]), ahead, rate)
 				return
 			}
 		}

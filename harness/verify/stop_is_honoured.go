@@ -10,11 +10,11 @@ import (
 // row before a stop or an expiry may commit after it (READ COMMITTED).
 const claimInProgress = time.Second
 
-var stopIsHonoured = rule{
-	name:      "stop-is-honoured",
-	statement: "Once the stop of a campaign is acknowledged, no further email of it is claimed: what had not been claimed is never sent (C-14).",
+var stopIsHonoured = Check{
+	Name:      "stop-is-honoured",
+	Statement: "Once the stop of a campaign is acknowledged, no further email of it is claimed: what had not been claimed is never sent (C-14).",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			if m.Campaign == "" {
 				return
@@ -23,11 +23,11 @@ var stopIsHonoured = rule{
 			if stopped == 0 {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			for i := range m.Transitions {
 				tr := &m.Transitions[i]
 				if late := time.Duration(tr.At - stopped); tr.claim && late > claimInProgress {
-					r.missed(e, stopped, tr.At, m.Key, "claimed %s after the stop of campaign %s had been acknowledged (commit %d)", late.Round(time.Millisecond), m.Campaign, tr.Order)
+					r.Missed(stopped, tr.At, m.Key, "claimed %s after the stop of campaign %s had been acknowledged (commit %d)", late.Round(time.Millisecond), m.Campaign, tr.Order)
 				}
 			}
 		})

@@ -17,11 +17,11 @@ import (
 // A confirmed message outlives every process and connection: the broker delivers it again. So a fault can take an
 // email's worker only while the email is claimed, and its message only before the broker has confirmed it, unless
 // the fault changes the queues themselves. An outage takes neither, but an email that waits for its end looks lost.
-var sweeperExplained = rule{
-	name:      "sweeper-explained",
-	statement: "The sweeper recovers an email only after a fault that can have taken its own message or worker: one that met its claim, came before its message was confirmed, or changed the queues. A clean stop takes no worker. An email may also have waited for an unavailable server, for a paused process, or for a whole grace of its lane in which no process sent.",
-	rare:      true,
-	check: func(e *Evidence, r *report) {
+var sweeperExplained = Check{
+	Name:      "sweeper-explained",
+	Statement: "The sweeper recovers an email only after a fault that can have taken its own message or worker: one that met its claim, came before its message was confirmed, or changed the queues. A clean stop takes no worker. An email may also have waited for an unavailable server, for a paused process, or for a whole grace of its lane in which no process sent.",
+	IfEmpty:   EmptyPasses,
+	Run: func(e *Evidence, r *Report) {
 		if e.Final.Counters == nil {
 			r.skip("no counters were recorded")
 			return
@@ -31,7 +31,7 @@ var sweeperExplained = rule{
 			for i := range m.Transitions {
 				if e.recovers(&m.Transitions[i]) {
 					recovered++
-					r.looked(1)
+					r.Looked(1)
 					e.checkRecovery(m, i, r)
 				}
 			}
@@ -66,11 +66,11 @@ const (
 )
 
 // checkRecovery looks for the cause of the recovery at index i.
-func (e *Evidence) checkRecovery(m *Mail, i int, r *report) {
+func (e *Evidence) checkRecovery(m *Mail, i int, r *Report) {
 	tr := &m.Transitions[i]
 	since, explained := e.explainRecovery(m, i)
 	if !explained {
-		r.missed(e, since, tr.At, m.Key, "the sweeper recovered it at %s, %s after its last step (%s), and no fault can have taken its message or its worker since",
+		r.Missed(since, tr.At, m.Key, "the sweeper recovered it at %s, %s after its last step (%s), and no fault can have taken its message or its worker since",
 			e.ms(tr.At), time.Duration(tr.At-since).Round(time.Millisecond), tr.From)
 	}
 }
@@ -169,12 +169,12 @@ func (n neglect) waitedFor(outage span, clientsBack int64) bool {
 
 // checkRecoveryCounters compares the system's count of recoveries with the log. A higher count
 // needs a fault that can lose messages.
-func checkRecoveryCounters(e *Evidence, recovered int, r *report) {
+func checkRecoveryCounters(e *Evidence, recovered int, r *Report) {
 	total := 0.0
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(e.Final.Counters)) {
 		if strings.Contains(name, "rescue") {
-			r.looked(1)
+			r.Looked(1)
 			if n := e.Final.Counters[name]; n > 0 {
 				total += n
 				names = append(names, fmt.Sprintf("%s counts %.0f", name, n))
@@ -183,7 +183,7 @@ func checkRecoveryCounters(e *Evidence, recovered int, r *report) {
 	}
 	if int(total) > recovered && !e.mayLoseAlert() {
 		// A lease also runs out on a machine that is too busy.
-		r.missed(e, e.Start, e.End, "", "%s, and no fault affected a process, the database or the broker", strings.Join(names, ", "))
+		r.Missed(e.Start, e.End, "", "%s, and no fault affected a process, the database or the broker", strings.Join(names, ", "))
 	}
 }
 

@@ -8,19 +8,19 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var throttleIsHonoured = rule{
-	name: "throttle-is-honoured",
-	statement: "If the mail server asks to wait (Retry-After), the email's next attempt begins neither earlier nor much later. " +
+var throttleIsHonoured = Check{
+	Name: "throttle-is-honoured",
+	Statement: "If the mail server asks to wait (Retry-After), the email's next attempt begins neither earlier nor much later. " +
 		"After HTTP 429 the whole client waits and begins no other email. Such an attempt does not count (OB-10).",
 	needs: needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		attempts := attemptsOfClients(e)
 		e.mails(func(m *Mail) {
 			for i, a := range m.Attempts {
 				if !refused(a) || a.RetryAfter <= 0 {
 					continue
 				}
-				r.looked(1)
+				r.Looked(1)
 				if i+1 < len(m.Attempts) {
 					checkComesBack(e, m, a, m.Attempts[i+1], r)
 				}
@@ -65,17 +65,17 @@ func retryAfterSpan(a *evidence.Attempt) (at, until int64) {
 	return at, at + a.RetryAfter.Nanoseconds()
 }
 
-func checkComesBack(e *Evidence, m *Mail, a, next *evidence.Attempt, r *report) {
+func checkComesBack(e *Evidence, m *Mail, a, next *evidence.Attempt, r *Report) {
 	// A process may have died before it recorded the rejection.
 	if at, until := retryAfterSpan(a); next.From < until && e.faultBeforeSettled(m, a, next.From) == "" {
-		r.slowed(e, e.overrunOf(m, a), m.Key, "attempt %d began %s after attempt %d, which got %s and asked to wait for %s",
+		r.Slowed(e.overrunOf(m, a), m.Key, "attempt %d began %s after attempt %d, which got %s and asked to wait for %s",
 			next.ID, time.Duration(next.From-at).Round(time.Millisecond), a.ID, code(a), a.RetryAfter)
 	}
 }
 
 // checkClientWaits finds the first email that the client claimed and began during a
 // Retry-After. Claims that were already in progress may continue.
-func checkClientWaits(e *Evidence, m *Mail, a *evidence.Attempt, of []clientAttempt, r *report) {
+func checkClientWaits(e *Evidence, m *Mail, a *evidence.Attempt, of []clientAttempt, r *Report) {
 	at, until := retryAfterSpan(a)
 	from, _ := slices.BinarySearchFunc(of, at, func(t clientAttempt, at int64) int { return int(min(1, max(-1, t.From-at))) })
 	for _, t := range of[from:] {
@@ -91,7 +91,7 @@ func checkClientWaits(e *Evidence, m *Mail, a *evidence.Attempt, of []clientAtte
 			continue // checkComesBack has it
 		}
 		if claimed := claimOf(t.mail, t.Attempt); claimed > at+claimInProgress.Nanoseconds() && e.faultBeforeSettled(m, a, t.From) == "" {
-			r.slowed(e, between(at, claimed), m.Key, "%s was asked by attempt %d to wait for %s, claimed %s after %s, and began attempt %d with it",
+			r.Slowed(between(at, claimed), m.Key, "%s was asked by attempt %d to wait for %s, claimed %s after %s, and began attempt %d with it",
 				a.Client, a.ID, a.RetryAfter, t.mail.Key, time.Duration(claimed-at).Round(time.Millisecond), t.ID)
 			return
 		}
@@ -111,7 +111,7 @@ func claimOf(m *Mail, a *evidence.Attempt) (at int64) {
 
 // checkCostsNothing checks the row after a throttled attempt. The attempt must not count, and
 // the delay must not be much longer than Retry-After.
-func checkCostsNothing(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
+func checkCostsNothing(e *Evidence, m *Mail, a *evidence.Attempt, r *Report) {
 	c := e.Columns.Mails
 	for i := range m.Transitions {
 		tr := &m.Transitions[i]
@@ -124,7 +124,7 @@ func checkCostsNothing(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 			if e.singledOut(m, a) {
 				return
 			}
-			r.slowed(e, e.overrunOf(m, a), m.Key, "attempt %d got %s and cost one of its attempts: %d before the claim, %d after it, %s (commit %d)",
+			r.Slowed(e.overrunOf(m, a), m.Key, "attempt %d got %s and cost one of its attempts: %d before the claim, %d after it, %s (commit %d)",
 				a.ID, code(a), held-1, left, tr.To, tr.Order)
 		}
 		due, err := parsePGTime(tr.New[c.NextAttemptAt])
@@ -132,7 +132,7 @@ func checkCostsNothing(e *Evidence, m *Mail, a *evidence.Attempt, r *report) {
 			return // checkDueTimes of retry-discipline reads it again
 		}
 		if got := due.Sub(tr.CommitAt); got > a.RetryAfter+delaySlack {
-			r.slowed(e, e.overrunOf(m, a), m.Key, "attempt %d was asked to wait for %s, and the email is put off for %s (commit %d)", a.ID, a.RetryAfter, got.Round(time.Millisecond), tr.Order)
+			r.Slowed(e.overrunOf(m, a), m.Key, "attempt %d was asked to wait for %s, and the email is put off for %s (commit %d)", a.ID, a.RetryAfter, got.Round(time.Millisecond), tr.Order)
 		}
 		return
 	}

@@ -10,13 +10,13 @@ import (
 // This file has what is checked of the calls of monolithd's SQL functions. The calls about one key come one after the
 // other. A call that is rolled back is an operation that definitely failed.
 
-var transactionsAreKept = rule{
-	name:      "transactions-are-kept",
-	statement: "A call of an SQL function that is rolled back stores and cancels nothing. The answer of a committed request, replacement or cancellation fits the earlier calls and the email's attempts: a replacement is too late only if an attempt has begun, or the email is DEAD or EXPIRED. The other checks hold a replaced email to its new content and time.",
+var transactionsAreKept = Check{
+	Name:      "transactions-are-kept",
+	Statement: "A call of an SQL function that is rolled back stores and cancels nothing. The answer of a committed request, replacement or cancellation fits the earlier calls and the email's attempts: a replacement is too late only if an attempt has begun, or the email is DEAD or EXPIRED. The other checks hold a replaced email to its new content and time.",
 	needs:     needsWAL,
-	rare:      true,
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			if !slices.ContainsFunc(m.Ops, isSQL) {
 				return
@@ -31,21 +31,21 @@ var transactionsAreKept = rule{
 	},
 }
 
-var commitIsPrompt = rule{
-	name:      "commit-is-prompt",
-	statement: "Each email that was requested or replaced in SQL is claimed within 5 s, however long its transaction was open. The time counts from the commit or from its send_after, and from the end of any later transaction that has locked it. An email that a fault can delay has no such limit.",
+var commitIsPrompt = Check{
+	Name:      "commit-is-prompt",
+	Statement: "Each email that was requested or replaced in SQL is claimed within 5 s, however long its transaction was open. The time counts from the commit or from its send_after, and from the end of any later transaction that has locked it. An email that a fault can delay has no such limit.",
 	needs:     needsWAL,
-	rare:      true,
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			w, ok := e.ticketTime(m)
 			if !ok || !isSQL(m.request()) || e.touched(m, w.until) {
 				return
 			}
-			r.looked(1)
+			r.Looked(1)
 			if w.lasted > ticketBound {
-				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, m.Key, "claimed %s after it was committed and due, and no fault can have delayed it", w.lasted.Round(time.Millisecond))
+				r.Missed(w.until-w.lasted.Nanoseconds(), w.until, m.Key, "claimed %s after it was committed and due, and no fault can have delayed it", w.lasted.Round(time.Millisecond))
 			}
 		})
 	},
@@ -73,29 +73,29 @@ func unlockedAt(m *Mail, at int64) (end int64) {
 	return end
 }
 
-func checkRollbacks(m *Mail, r *report) {
-	r.looked(1)
+func checkRollbacks(m *Mail, r *Report) {
+	r.Looked(1)
 	switch {
 	case m.MayBeCancelled():
 	case m.Asked() == evidence.OpFail && len(m.Transitions) > 0:
-		r.breach(m.Key, "it has a row, although no request of it was committed (commit %d)", m.Transitions[0].Order)
+		r.Breach(m.Key, "it has a row, although no request of it was committed (commit %d)", m.Transitions[0].Order)
 	case m.State() == cancelled:
-		r.breach(m.Key, "it is CANCELLED, although no cancellation of it was committed")
+		r.Breach(m.Key, "it is CANCELLED, although no cancellation of it was committed")
 	}
 }
 
 // checkSQLAnswer evaluates the operation at index i. reported-status-is-true compares a cancellation's answer with the copies.
-func checkSQLAnswer(m *Mail, i int, r *report) {
+func checkSQLAnswer(m *Mail, i int, r *Report) {
 	o := m.Ops[i]
 	if o.Name == evidence.OpReplace && o.Refused() {
-		r.breach(m.Key, "a valid replacement was refused: %s", o.Err)
+		r.Breach(m.Key, "a valid replacement was refused: %s", o.Err)
 	}
 	if o.Outcome != evidence.OpOK {
 		return
 	}
-	r.looked(1)
+	r.Looked(1)
 	if why := whyUntrue(m, o, &Mail{Ops: m.Ops[:i]}); why != "" {
-		r.breach(m.Key, "%s answered %q, although %s", o.Name, o.Answer, why)
+		r.Breach(m.Key, "%s answered %q, although %s", o.Name, o.Answer, why)
 	}
 }
 

@@ -14,40 +14,40 @@ var legal = map[string][]string{
 	stUnknown: {stSent, stCancelled, stPending},
 }
 
-var legalTransitions = rule{
-	name:      "legal-transitions",
-	statement: "Every committed transition of a row is in the state table.",
+var legalTransitions = Check{
+	Name:      "legal-transitions",
+	Statement: "Every committed transition of a row is in the state table.",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			for i := range m.Transitions {
 				tr := &m.Transitions[i]
 				if tr.From == tr.To || tr.Op == "DELETE" {
 					continue
 				}
-				r.looked(1)
+				r.Looked(1)
 				if tr.From == stSending && tr.To == stPending && isRefusedAfterCommit(e, m) {
 					continue // content-and-recipient reports it
 				}
 				if e.isEarlyAbsence(tr) {
 					if why := e.whyNotAbsent(m, tr); why != "" {
-						r.breach(m.Key, "%s → %s needs a proof that the email is absent, but %s (commit %d)", tr.From, tr.To, why, tr.Order)
+						r.Breach(m.Key, "%s → %s needs a proof that the email is absent, but %s (commit %d)", tr.From, tr.To, why, tr.Order)
 					}
 					continue
 				}
 				if next, ok := legal[tr.From]; ok && !slices.Contains(next, tr.To) {
-					r.breach(m.Key, "%s → %s is no transition of the state table (commit %d)", orNone(tr.From), tr.To, tr.Order)
+					r.Breach(m.Key, "%s → %s is no transition of the state table (commit %d)", orNone(tr.From), tr.To, tr.Order)
 				}
 			}
 		})
 	},
 }
 
-var terminalIsFinal = rule{
-	name:      "terminal-is-final",
-	statement: "SENT, CANCELLED and EXPIRED are final. A row leaves DEAD only by a cancellation or a replay. A replay never undoes a cancellation. No unfinished row is deleted.",
+var terminalIsFinal = Check{
+	Name:      "terminal-is-final",
+	Statement: "SENT, CANCELLED and EXPIRED are final. A row leaves DEAD only by a cancellation or a replay. A replay never undoes a cancellation. No unfinished row is deleted.",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			for i := range m.Transitions {
 				checkFinal(e, m, &m.Transitions[i], r)
@@ -56,12 +56,12 @@ var terminalIsFinal = rule{
 	},
 }
 
-func checkFinal(e *Evidence, m *Mail, tr *Transition, r *report) {
-	r.looked(1)
+func checkFinal(e *Evidence, m *Mail, tr *Transition, r *Report) {
+	r.Looked(1)
 	if tr.Op == "DELETE" {
 		switch tr.From {
 		case stPending, stFailed, stSending, stUnknown:
-			r.breach(m.Key, "the row was deleted while it was %s (commit %d)", tr.From, tr.Order)
+			r.Breach(m.Key, "the row was deleted while it was %s (commit %d)", tr.From, tr.Order)
 		}
 		return
 	}
@@ -70,12 +70,12 @@ func checkFinal(e *Evidence, m *Mail, tr *Transition, r *report) {
 	}
 	switch tr.From {
 	case stSent, stCancelled, stExpired:
-		r.breach(m.Key, "%s is final, and the row went on to %s (commit %d)", tr.From, tr.To, tr.Order)
+		r.Breach(m.Key, "%s is final, and the row went on to %s (commit %d)", tr.From, tr.To, tr.Order)
 	case stDead:
 		if tr.To == stPending && isTrue(tr.Before[e.Columns.Mails.CancelAsked]) {
-			r.breach(m.Key, "a replay of an email whose cancellation was asked for (commit %d)", tr.Order)
+			r.Breach(m.Key, "a replay of an email whose cancellation was asked for (commit %d)", tr.Order)
 		} else if tr.To != stPending && tr.To != stCancelled {
-			r.breach(m.Key, "DEAD → %s, only a replay or a cancellation leaves DEAD (commit %d)", tr.To, tr.Order)
+			r.Breach(m.Key, "DEAD → %s, only a replay or a cancellation leaves DEAD (commit %d)", tr.To, tr.Order)
 		}
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var unknownJustified = rule{
-	name:      "unknown-justified",
-	statement: "An email is UNKNOWN only if the outcome of an attempt could not be known or recorded, and the policy allows no other attempt.",
-	rare:      true,
-	check: func(e *Evidence, r *report) {
+var unknownJustified = Check{
+	Name:      "unknown-justified",
+	Statement: "An email is UNKNOWN only if the outcome of an attempt could not be known or recorded, and the policy allows no other attempt.",
+	IfEmpty:   EmptyPasses,
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			if e.Meta.Params[evidence.ParamPostfixLog] != "" { // the reader would hide a needless UNKNOWN
 				for _, then := range e.whenUnknown(m) {
@@ -25,18 +25,18 @@ var unknownJustified = rule{
 
 const needlessUnknown = "UNKNOWN, and nothing kept the system from knowing and recording the outcome of each attempt"
 
-func checkUnknown(e *Evidence, m *Mail, r *report) {
-	r.looked(1)
+func checkUnknown(e *Evidence, m *Mail, r *Report) {
+	r.Looked(1)
 	if !e.outcomeUnknown(m) {
 		if n := len(m.Attempts); n > 0 {
-			r.slowed(e, e.unrecorded(m, m.Attempts[n-1], e.Start), m.Key, "%s%s", needlessUnknown, e.stoppedDuring(m, m.Attempts[n-1]))
+			r.Slowed(e.unrecorded(m, m.Attempts[n-1], e.Start), m.Key, "%s%s", needlessUnknown, e.stoppedDuring(m, m.Attempts[n-1]))
 		} else {
-			r.slowed(e, e.overruns(m), m.Key, needlessUnknown)
+			r.Slowed(e.overruns(m), m.Key, needlessUnknown)
 		}
 		return
 	}
 	if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() && !m.expiredWhenUnknown() {
-		r.slowed(e, e.overruns(m), m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
+		r.Slowed(e.overruns(m), m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
 	}
 }
 

@@ -8,16 +8,16 @@ import (
 	"mailproof/harness/evidence"
 )
 
-var unsubscribeIsHonoured = rule{
-	name:      "unsubscribe-is-honoured",
-	statement: "Once a recipient's unsubscribe is acknowledged, no attempt of a marketing email to that address begins, whatever its campaign.",
+var unsubscribeIsHonoured = Check{
+	Name:      "unsubscribe-is-honoured",
+	Statement: "Once a recipient's unsubscribe is acknowledged, no attempt of a marketing email to that address begins, whatever its campaign.",
 	needs:     needsWAL,
-	rare:      true,
-	check: func(e *Evidence, r *report) {
+	IfEmpty:   EmptyPasses,
+	Run: func(e *Evidence, r *Report) {
 		e.mails(func(m *Mail) {
 			i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return o.Name == evidence.OpUnsubscribe && o.Outcome == evidence.OpOK })
 			if i >= 0 {
-				r.looked(1)
+				r.Looked(1)
 				checkUnsubscribed(e, m, m.Ops[i].Return, r)
 			}
 		})
@@ -26,21 +26,21 @@ var unsubscribeIsHonoured = rule{
 
 // checkUnsubscribed needs a time limit only for an email that was due when its reader left: a claim
 // that had begun by then may commit later.
-func checkUnsubscribed(e *Evidence, m *Mail, left int64, r *report) {
+func checkUnsubscribed(e *Evidence, m *Mail, left int64, r *Report) {
 	first := slices.IndexFunc(m.Ops, asks)
 	if len(m.Attempts) > 0 && first >= 0 {
 		switch a := m.Attempts[0]; {
 		case m.Ops[first].Call > left:
-			r.breach(m.Key, "attempt %d was made, although %s had unsubscribed before the campaign was submitted", a.ID, a.Recipient)
+			r.Breach(m.Key, "attempt %d was made, although %s had unsubscribed before the campaign was submitted", a.ID, a.Recipient)
 			return
 		case e.dueFrom(m, 0) > left+sameInstant:
-			r.breach(m.Key, "attempt %d was made, although %s had unsubscribed before the email was due", a.ID, a.Recipient)
+			r.Breach(m.Key, "attempt %d was made, although %s had unsubscribed before the email was due", a.ID, a.Recipient)
 			return
 		}
 	}
 	for _, c := range e.claims(m) {
 		if late := time.Duration(e.requested(c) - left); late > claimInProgress && len(c.attempts) > 0 && !e.workerAffected(left, c.At) {
-			r.missed(e, left, c.At, m.Key, "claimed and sent %s after its recipient's unsubscribe had been acknowledged (commit %d)", late.Round(time.Millisecond), c.Order)
+			r.Missed(left, c.At, m.Key, "claimed and sent %s after its recipient's unsubscribe had been acknowledged (commit %d)", late.Round(time.Millisecond), c.Order)
 			return
 		}
 	}

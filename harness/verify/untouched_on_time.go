@@ -14,13 +14,13 @@ const minLateUntouched = 3
 
 // untouchedOnTime looks at each fault and each kind of message alone. In the whole run's p95, which on-time
 // checks, a few login codes disappear among the tickets.
-var untouchedOnTime = rule{
-	name:      "untouched-on-time",
-	statement: "While a fault hits some recipients only, the messages of the others keep their limit of 5 s. It is missed if three or more, and over half, of the emails, SMS, urgent emails or urgent SMS take longer.",
+var untouchedOnTime = Check{
+	Name:      "untouched-on-time",
+	Statement: "While a fault hits some recipients only, the messages of the others keep their limit of 5 s. It is missed if three or more, and over half, of the emails, SMS, urgent emails or urgent SMS take longer.",
 	needs:     needsWAL,
-	rare:      true,
+	IfEmpty:   EmptyPasses,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		for i := range e.Faults {
 			f := &e.Faults[i]
 			if f.Outcome != evidence.Installed || f.Delays == nil {
@@ -29,13 +29,13 @@ var untouchedOnTime = rule{
 			byKind := e.untouchedDuring(f)
 			for _, kind := range slices.Sorted(maps.Keys(byKind)) {
 				waits := byKind[kind]
-				r.looked(len(waits))
+				r.Looked(len(waits))
 				late := slices.DeleteFunc(slices.Clone(waits), func(w wait) bool { return w.lasted <= ticketBound })
 				if len(late) < minLateUntouched || 2*len(late) <= len(waits) {
 					continue
 				}
 				w := slices.MaxFunc(late, func(a, b wait) int { return cmp.Compare(a.lasted, b.lasted) })
-				r.missed(e, w.until-w.lasted.Nanoseconds(), w.until, w.key, "during %s, %d of the %d %s that no fault touched took longer than %s; this one %s%s",
+				r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "during %s, %d of the %d %s that no fault touched took longer than %s; this one %s%s",
 					f.Name, len(late), len(waits), kind, ticketBound, w.lasted.Round(time.Millisecond), e.slowestHop(late, ticketBound))
 			}
 		}

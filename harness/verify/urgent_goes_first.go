@@ -19,22 +19,22 @@ const (
 )
 
 // urgentGoesFirst reads the order of commits, so a slow machine does not change its verdict.
-var urgentGoesFirst = rule{
-	name:      "urgent-goes-first",
-	statement: "Urgent emails overtake a backlog. Of those that find 30 or more other emails waiting, not all are claimed after two thirds of these (OB-11).",
+var urgentGoesFirst = Check{
+	Name:      "urgent-goes-first",
+	Statement: "Urgent emails overtake a backlog. Of those that find 30 or more other emails waiting, not all are claimed after two thirds of these (OB-11).",
 	needs:     needsWAL,
-	rare:      true,
-	check: func(e *Evidence, r *report) {
+	IfEmpty:   EmptyPasses,
+	Run: func(e *Evidence, r *Report) {
 		met := map[evidence.Way][]overtaking{}
 		e.mails(func(m *Mail) {
 			if o, ok := e.overtaking(m); ok {
-				r.looked(1)
+				r.Looked(1)
 				met[m.terms.Way] = append(met[m.terms.Way], o)
 			}
 		})
 		for _, way := range []evidence.Way{evidence.ByHTTP, evidence.ByKafka, evidence.BySQL} {
 			if all := met[way]; len(all) >= leastUrgent && !slices.ContainsFunc(all, overtaking.passed) {
-				r.slowed(e, between(all[0].until-int64(all[0].lasted), all[0].until), all[0].key, "none of the %d urgent emails by %s that met a backlog overtook it: this one waited %s, and %d of the %d that waited before it were claimed first",
+				r.Slowed(between(all[0].until-int64(all[0].lasted), all[0].until), all[0].key, "none of the %d urgent emails by %s that met a backlog overtook it: this one waited %s, and %d of the %d that waited before it were claimed first",
 					len(all), way, all[0].lasted.Round(time.Millisecond), all[0].first, all[0].backlog)
 			}
 		}

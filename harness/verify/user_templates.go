@@ -45,7 +45,7 @@ func (e *Evidence) ownersOfWords() map[string]string {
 }
 
 // checkNoForeignValue finds a word that can only have come from another message's request.
-func checkNoForeignValue(m *Mail, o *evidence.Op, a *evidence.Attempt, owners map[string]string, r *report) {
+func checkNoForeignValue(m *Mail, o *evidence.Op, a *evidence.Attempt, owners map[string]string, r *Report) {
 	shown := a.Subject
 	for i, text := range a.Texts {
 		if isHTML := i == 1; isHTML {
@@ -57,20 +57,20 @@ func checkNoForeignValue(m *Mail, o *evidence.Op, a *evidence.Attempt, owners ma
 	own := valuesOf(o) + "\n" + strings.ToLower(o.Email.Headers["List-Unsubscribe"])
 	for _, word := range evidence.Words(shown) {
 		if owner := owners[word]; owner != "" && !strings.Contains(own, word) {
-			r.breach(m.Key, "attempt %d contains %q, which is a value of %s, and neither in its own request nor in a template", a.ID, word, owner)
+			r.Breach(m.Key, "attempt %d contains %q, which is a value of %s, and neither in its own request nor in a template", a.ID, word, owner)
 			return
 		}
 	}
 }
 
 // checkFiles finds a requested attachment that is missing or changed. The user's system may add others.
-func checkFiles(m *Mail, o *evidence.Op, a *evidence.Attempt, r *report) {
+func checkFiles(m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
 	if len(a.Texts) == 0 {
 		return
 	}
 	for _, sum := range o.Email.Files {
 		if !slices.ContainsFunc(a.Parts, func(part string) bool { return strings.HasSuffix(part, sum) }) {
-			r.breach(m.Key, "attempt %d lacks the attachment of %s", a.ID, sum)
+			r.Breach(m.Key, "attempt %d lacks the attachment of %s", a.ID, sum)
 		}
 	}
 }

@@ -72,7 +72,7 @@ func TestAnEmailOfTheUsersTemplateIsCheckedWithoutItsWording(t *testing.T) {
 				{T: 2, Kind: evidence.KindAttempt, Attempt: sent},
 				{T: 3, Kind: evidence.KindFinal, Final: &evidence.Final{}},
 			})
-			findings := contentAndRecipient.Check(NewEvidence(h, ColumnsOf(h))).Findings
+			findings := contentAndRecipient.Evaluate(NewEvidence(h, ColumnsOf(h)), &Figures{}).Findings
 			if c.verdict == Pass {
 				require.Empty(t, findings)
 				return
@@ -132,8 +132,8 @@ func TestARefusedRequestForTheUsersTemplateMakesTheRunInvalid(t *testing.T) {
 			h := evidence.FromRecords(append(records, evidence.Record{T: 3, Kind: evidence.KindFinal, Final: &evidence.Final{Alerts: c.alerts}}))
 			e := NewEvidence(h, ColumnsOf(h))
 			var findings []Finding
-			for _, check := range []rule{contentAndRecipient, mistakesAreRefused, nothingLost} {
-				findings = append(findings, check.Check(e).Findings...)
+			for _, check := range []Check{contentAndRecipient, mistakesAreRefused, nothingLost} {
+				findings = append(findings, check.Evaluate(e, &Figures{}).Findings...)
 			}
 			require.Len(t, findings, 1)
 			require.Equal(t, c.found, string(findings[0].Verdict)+" "+findings[0].Invariant)
@@ -147,8 +147,8 @@ func TestOnlyARunOfNotificationsAloneGoesWithoutTheChecksOfBookings(t *testing.T
 	planned := map[string]string{evidence.ParamOnlyNotifications: "true"}
 	chosen := func(params map[string]string, ops ...evidence.Op) (names []string) {
 		e := &Evidence{History: &evidence.History{Meta: &evidence.Meta{Params: params}, Ops: ops}}
-		for _, c := range e.withSubject([]Checker{outboxAtomicity, reportedStatusIsTrue, keyDiscipline}) {
-			names = append(names, c.Name())
+		for _, c := range e.withSubject([]Check{outboxAtomicity, reportedStatusIsTrue, keyDiscipline}) {
+			names = append(names, c.Name)
 		}
 		return names
 	}

@@ -1,8 +1,8 @@
 // Package verify evaluates a history. Each invariant is a named checker with
 // golden good and bad histories; nothing here asks the running system.
 //
-// [Checkers] lists the checks. To add one, copy a file such as one_row_per_key.go, and
-// add the check to [Checkers]. Add a history that fails it to golden_test.go. A run
+// [Checks] lists the checks. To add one, copy a file such as one_row_per_key.go, and
+// add the check to [Checks]. Add a history that fails it to golden_test.go. A run
 // uses the check if its scenario names it: see EveryEmail in harness/runner/scenario.go.
 //
 // Package verify reads package evidence, and uses the fakes' types and decoders. It must not import system/.

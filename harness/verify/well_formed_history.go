@@ -11,15 +11,15 @@ import (
 )
 
 // Its findings are the harness's fault, and nothing else is evaluated then.
-var wellFormedHistory = rule{
-	name:      "well-formed-history",
-	statement: "The evidence is complete and consistent. Every record is well-formed, and no client had two operations open. No attempt or change is missing. The last change of each row matches its final state.",
-	check:     checkWellFormed,
+var wellFormedHistory = Check{
+	Name:      "well-formed-history",
+	Statement: "The evidence is complete and consistent. Every record is well-formed, and no client had two operations open. No attempt or change is missing. The last change of each row matches its final state.",
+	Run:       checkWellFormed,
 }
 
-func checkWellFormed(e *Evidence, r *report) {
-	harness := func(key, format string, args ...any) { r.find(HarnessError, key, format, args...) }
-	r.looked(len(e.Ops) + len(e.Attempts) + len(e.Changes) + len(e.Faults))
+func checkWellFormed(e *Evidence, r *Report) {
+	harness := func(key, format string, args ...any) { r.Find(HarnessError, key, format, args...) }
+	r.Looked(len(e.Ops) + len(e.Attempts) + len(e.Changes) + len(e.Faults))
 	for _, p := range e.Problems {
 		harness("", "%v", p)
 	}

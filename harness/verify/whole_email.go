@@ -18,13 +18,13 @@ import (
 
 // checkWholeEmail compares an attempt with the email that was asked for. Of an email that was not
 // kept, only its sender and subject are known.
-func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt, r *report) {
+func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
 	if a.DotAt == 0 {
 		return
 	}
 	// A campaign may list one reader in several spellings.
 	if !slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return trimAddress(o.Recipient) == trimAddress(a.Recipient) }) {
-		r.breach(m.Key, "attempt %d was made to %s, the customer wrote %s", a.ID, a.Recipient, o.Recipient)
+		r.Breach(m.Key, "attempt %d was made to %s, the customer wrote %s", a.ID, a.Recipient, o.Recipient)
 		return
 	}
 	signed := signature.FindString(decodedHeader(a, "List-Unsubscribe"))
@@ -39,7 +39,7 @@ func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt,
 			want = strings.ReplaceAll(strings.ReplaceAll(want, evidence.TheSignature, cmp.Or(signed, evidence.TheSignature)), evidence.AnySignature, signed)
 		}
 		if p.got != want {
-			r.breach(m.Key, "%s of attempt %d %s", p.what, a.ID, difference(p.got, want))
+			r.Breach(m.Key, "%s of attempt %d %s", p.what, a.ID, difference(p.got, want))
 			return
 		}
 	}
@@ -131,10 +131,10 @@ func difference(got, want string) string {
 // dateTolerance covers a header without fractions of a second, and a clock that is corrected.
 const dateTolerance = time.Minute
 
-func (e *Evidence) checkDate(m *Mail, a *evidence.Attempt, r *report) {
+func (e *Evidence) checkDate(m *Mail, a *evidence.Attempt, r *Report) {
 	text := strings.Join(a.Headers["Date"], "\n")
 	date, err := mail.ParseDate(text)
 	if at := e.Monotonic(date); err != nil || at < m.Ops[0].Call-int64(dateTolerance) || at > a.To+int64(dateTolerance) {
-		r.breach(m.Key, "the date of attempt %d is %q, and should lie between the request and the attempt", a.ID, text)
+		r.Breach(m.Key, "the date of attempt %d is %q, and should lie between the request and the attempt", a.ID, text)
 	}
 }

@@ -13,13 +13,13 @@ func (e *Evidence) withoutBookings() bool {
 }
 
 // withSubject leaves out the checks for which a run without bookings has nothing to evaluate.
-func (e *Evidence) withSubject(chosen []Checker) []Checker {
+func (e *Evidence) withSubject(chosen []Check) []Check {
 	if !e.withoutBookings() {
 		return chosen
 	}
-	idle := []string{outboxAtomicity.name, relayComplete.name, repeatsExplained.name, answersAreKept.name}
+	idle := []string{outboxAtomicity.Name, relayComplete.Name, repeatsExplained.Name, answersAreKept.Name}
 	if !slices.ContainsFunc(e.Ops, func(o evidence.Op) bool { return o.Answer != "" }) {
-		idle = append(idle, reportedStatusIsTrue.name)
+		idle = append(idle, reportedStatusIsTrue.Name)
 	}
-	return slices.DeleteFunc(slices.Clone(chosen), func(c Checker) bool { return slices.Contains(idle, c.Name()) })
+	return slices.DeleteFunc(slices.Clone(chosen), func(c Check) bool { return slices.Contains(idle, c.Name) })
 }

@@ -36,7 +36,7 @@ func number(n int) string {
 	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
 }
 
-func p95(p *summary.TicketP95) string {
+func p95(p *verify.TicketP95) string {
 	switch {
 	case p == nil:
 		return "–"

@@ -72,7 +72,7 @@ func TestTheSetsOfServersShareTheTables(t *testing.T) {
 func withMeasurement(sum summary.Run, criterion int, name string, value float64) summary.Run {
 	sum.Gate.Criteria[criterion].Variants = append(sum.Gate.Criteria[criterion].Variants, name+"/policy")
 	sum.Scenarios = append(sum.Scenarios, summary.Scenario{
-		Name: name, Policy: "policy", Verdict: verify.Pass, MaxAttempts: 4, Measured: []summary.Measurement{{Name: name, Value: value}},
+		Name: name, Policy: "policy", Verdict: verify.Pass, MaxAttempts: 4, Measured: []verify.Measurement{{Name: name, Value: value}},
 	})
 	return sum
 }
@@ -82,15 +82,15 @@ func TestThePageOpensWithEachRunOfTheCombinedTestAndTheirWorstVerdict(t *testing
 	gate := complete("a", "16.4")
 	gate.Scenarios = append(gate.Scenarios, summary.Scenario{
 		Name: "whole-flood", Policy: "idempotent-http", Verdict: verify.Pass,
-		Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 9}, P95: &summary.TicketP95{Tickets: 9, P95: 700, Limit: 5000},
+		Outcomes: verify.Outcomes{Confirmed: 9, Delivered: 9}, P95: &verify.TicketP95{Tickets: 9, P95: 700, Limit: 5000},
 	})
 	chaos := complete("b", "16.4")
 	chaos.Gate = nil
 	chaos.Scenarios = []summary.Scenario{{Name: "smtp-rejects-all", Policy: "at-least-once", Verdict: verify.Fail}, {
-		Name: "whole-flood", Policy: "at-most-once", Verdict: verify.Fail, Kills: 4, P95: &summary.TicketP95{Tickets: 9, P95: 900, Limit: 5000},
+		Name: "whole-flood", Policy: "at-most-once", Verdict: verify.Fail, Kills: 4, P95: &verify.TicketP95{Tickets: 9, P95: 900, Limit: 5000},
 		Outcomes:   verify.Outcomes{Confirmed: 421, Delivered: 400, Cancelled: 20, Lost: 1, Duplicates: 1, Forbidden: 1, LostReplies: 5},
 		Marketing:  verify.Outcomes{Confirmed: 50_000, Delivered: 49_990, Alerted: 10, Duplicates: 2, Forbidden: 2, LostReplies: 70},
-		PostfixLog: &summary.PostfixLog{Required: 50_394, ExactlyOnce: 50_380},
+		PostfixLog: &verify.PostfixLog{Required: 50_394, ExactlyOnce: 50_380},
 	}}
 	page, err := pageOf(t, gate, chaos)
 	require.ErrorIs(t, err, errNotAllPassed)

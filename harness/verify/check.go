@@ -1,33 +1,57 @@
 package verify
 
-import (
-	"fmt"
-	"slices"
-)
+import "slices"
 
-// Checker evaluates one invariant.
-type Checker interface {
-	// Name in kebab case: "nothing-lost".
-	Name() string
-	// Statement is the guarantee, as findings quote it.
-	Statement() string
-	// Check evaluates the evidence. It must not change it, and must take time
-	// linear in its size.
-	Check(e *Evidence) Outcome
+// Check is one thing that must hold in a run.
+type Check struct {
+	Name      string // in kebab case: "nothing-lost"
+	Statement string // the guarantee, as reports quote it
+	IfEmpty   IfEmpty
+	// Run reports what it finds in the evidence. It must not change the evidence, and must take time linear in its size.
+	Run func(e *Evidence, r *Report)
+
+	needs evidenceKind
+	// namedOnly leaves the check out for a history that names no checks, so that saved runs keep their list.
+	namedOnly bool
 }
 
+// IfEmpty says what follows if a run holds nothing that a check looks at.
+type IfEmpty int
+
+const (
+	// EmptyFailsAssurance makes a run that names the check invalid, with a finding of the check assurance.
+	EmptyFailsAssurance IfEmpty = iota
+	// EmptyPasses is for what a good run may lack, such as a DEAD email.
+	EmptyPasses
+	// EmptyIsInvalid makes the run invalid with a finding of the check itself, unless the check has another.
+	EmptyIsInvalid
+)
+
+// Outcome is what one check has found.
 type Outcome struct {
 	Looked   int // pieces of evidence that were evaluated
 	Findings []Finding
-	// Skipped says why the invariant could not be evaluated; it is then neither
-	// kept nor broken.
+	// Skipped says why the check could not be evaluated; it has then neither passed nor failed.
 	Skipped string
 }
 
-// Checkers are all invariants, in the order in which reports list them. The
+// Evaluate runs the check, and adds what it measures to figures.
+func (c Check) Evaluate(e *Evidence, figures *Figures) Outcome {
+	if why := e.missing(c.needs); why != "" {
+		return Outcome{Skipped: why}
+	}
+	r := &Report{Figures: figures, check: c.Name, evidence: e}
+	c.Run(e, r)
+	if c.IfEmpty == EmptyIsInvalid && r.out.Looked == 0 && !r.HasFindings() {
+		r.Find(Invalid, "", "the run holds nothing that this check looks at")
+	}
+	return r.out
+}
+
+// Checks are the checks that apply to any scenario, in the order in which reports list them. The
 // first two evaluate the run itself, and always take part, as does the last.
-func Checkers() []Checker {
-	return []Checker{
+func Checks() []Check {
+	return []Check{
 		wellFormedHistory, assurance,
 		nothingLost, enoughDelivered, campaignDelivered, duplicatesExplained, noNeedlessSend, noUnrequestedEmail,
 		sentIsTrue, rowIsTrue, failuresHaveACause, unknownJustified, deadJustified, quiesced,
@@ -44,8 +68,8 @@ func Checkers() []Checker {
 
 func Names() []string {
 	var names []string
-	for _, c := range Checkers() {
-		names = append(names, c.Name())
+	for _, c := range Checks() {
+		names = append(names, c.Name)
 	}
 	return names
 }
@@ -85,40 +109,6 @@ func (e *Evidence) missing(kind evidenceKind) string {
 	return ""
 }
 
-// rule is a checker made of a function.
-type rule struct {
-	name, statement string
-	needs           evidenceKind
-	// rare means that a good run may have nothing to evaluate, such as no DEAD email. For any other
-	// rule, that makes the run invalid.
-	rare bool
-	// namedOnly leaves it out for a history that names no checks, so that saved runs keep their list.
-	namedOnly bool
-	check     func(e *Evidence, r *report)
-}
-
-func (r rule) Name() string      { return r.name }
-func (r rule) Statement() string { return r.statement }
-
-func (r rule) Check(e *Evidence) Outcome {
-	if why := e.missing(r.needs); why != "" {
-		return Outcome{Skipped: why}
-	}
-	rep := &report{rule: r}
-	r.check(e, rep)
-	return rep.out
-}
-
-// report collects what a rule sees.
-type report struct {
-	rule rule
-	out  Outcome
-}
-
-func (r *report) looked(n int) { r.out.Looked += n }
-
-func (r *report) skip(format string, args ...any) { r.out.Skipped = fmt.Sprintf(format, args...) }
-
 // mails calls f for each email in the order of keys.
 func (e *Evidence) mails(f func(m *Mail)) {
 	for _, key := range e.Keys {
@@ -126,22 +116,19 @@ func (e *Evidence) mails(f func(m *Mail)) {
 	}
 }
 
-// choose picks the checkers that a run names; all but the namedOnly ones when it names none.
-func choose(names []string, more []Checker) (chosen []Checker, unknownNames []string) {
+// choose picks the checks that a run names; all but the namedOnly ones when it names none.
+func choose(names []string, more []Check) (chosen []Check, unknownNames []string) {
 	if len(names) == 0 {
-		return slices.DeleteFunc(Checkers(), func(c Checker) bool {
-			r, ok := c.(rule)
-			return ok && r.namedOnly
-		}), nil
+		return slices.DeleteFunc(Checks(), func(c Check) bool { return c.namedOnly }), nil
 	}
-	all := append(Checkers(), more...)
+	all := append(Checks(), more...)
 	for _, c := range all {
-		if slices.Contains(names, c.Name()) || always(c.Name()) {
+		if slices.Contains(names, c.Name) || always(c.Name) {
 			chosen = append(chosen, c)
 		}
 	}
 	for _, name := range names {
-		if !slices.ContainsFunc(all, func(c Checker) bool { return c.Name() == name }) {
+		if !slices.ContainsFunc(all, func(c Check) bool { return c.Name == name }) {
 			unknownNames = append(unknownNames, name)
 		}
 	}
@@ -149,5 +136,5 @@ func choose(names []string, more []Checker) (chosen []Checker, unknownNames []st
 }
 
 func always(name string) bool {
-	return name == wellFormedHistory.name || name == assurance.name || name == providerBreach.name
+	return name == wellFormedHistory.Name || name == assurance.Name || name == providerBreach.Name
 }
