@@ -91,7 +91,7 @@ func peakMemory(pid int) (uint64, error) {
 
 // campaign asks for n more marketing emails and returns when the system has stored them.
 func (s *system) campaign(ctx context.Context, n int) error {
-	result, outcome, err := s.CampaignWhy(ctx, targets.CampaignRequest{ID: campaignID, Recipients: readers(s.submitted, n)})
+	result, outcome, err := s.Campaigns.Submit(ctx, targets.CampaignRequest{ID: campaignID, Recipients: readers(s.submitted, n)})
 	if s.submitted += n; err == nil && (outcome != evidence.OpOK || result.New != n) {
 		err = fmt.Errorf("campaign of %d emails: outcome %s, %d new", n, outcome, result.New)
 	}

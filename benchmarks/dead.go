@@ -50,7 +50,7 @@ func (r *runner) deadSection(ctx context.Context) (err error) {
 	}
 	var dead map[string]time.Time
 	err = await(ctx, 4*pollEvery, sum+20*time.Second, func() (done bool, err error) {
-		dead, err = s.DeadAt(ctx)
+		dead, err = s.Tables.DeadAt(ctx)
 		return len(dead) >= len(tickets), err
 	})
 	if err != nil {
@@ -87,7 +87,7 @@ func (d *Dead) count(ctx context.Context, s *system, tickets schedule, dead map[
 		}
 		d.Latency = append(d.Latency, between(first[t.Op.recipient], end))
 	}
-	counters, err := s.Counters(ctx)
+	counters, err := s.Services.Counters(ctx)
 	for name, n := range counters {
 		if strings.Contains(name, "deliveries_total") && strings.Contains(name, `redelivered="true"`) {
 			d.Redeliveries += n

@@ -124,13 +124,13 @@ func (r *runner) measureFlood(ctx context.Context, s *system, flood floodOf, n i
 	if err != nil {
 		return err
 	}
-	if err := r.awaitConsumed(ctx, s.Topic()); err != nil {
+	if err := r.awaitConsumed(ctx, s.Topics.Events); err != nil {
 		return err
 	}
 	perSecond := float64(n) / time.Since(began).Seconds()
 	for _, t := range tickets {
 		err := awaitFlood(ctx, "bookingd reports the tickets", func() (bool, error) {
-			status, err := s.ReportedStatus(ctx, t.Op.booking)
+			status, err := s.Bookings.ReportedStatus(ctx, t.Op.booking)
 			return status == "sent", err
 		})
 		if err != nil {
@@ -163,7 +163,7 @@ func (r *runner) produceFlood(ctx context.Context, s *system, flood floodOf, n i
 		if err != nil {
 			return err
 		}
-		records[i] = &kgo.Record{Topic: s.Topic(), Key: []byte(booking), Value: value}
+		records[i] = &kgo.Record{Topic: s.Topics.Events, Key: []byte(booking), Value: value}
 	}
 	producer, err := kgo.NewClient(kgo.SeedBrokers(r.stack.Kafka().Brokers()...))
 	if err != nil {
@@ -176,13 +176,13 @@ func (r *runner) produceFlood(ctx context.Context, s *system, flood floodOf, n i
 // awaitReported returns when bookingd has stored every outcome so far.
 func (r *runner) awaitReported(ctx context.Context, s *system) error {
 	err := awaitFlood(ctx, "the outcomes are published", func() (bool, error) {
-		left, err := s.Unreported(ctx)
+		left, err := s.Tables.Unreported(ctx)
 		return left == 0, err
 	})
 	if err != nil {
 		return err
 	}
-	return r.awaitConsumed(ctx, s.MailTopic())
+	return r.awaitConsumed(ctx, s.Topics.Mail)
 }
 
 func (r *runner) awaitConsumed(ctx context.Context, topic string) error {

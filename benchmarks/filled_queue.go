@@ -59,7 +59,7 @@ func (r *runner) sampleBacklog(ctx context.Context, l lane, env map[string]strin
 		return sample, err
 	}
 	defer func() { err = errors.Join(err, s.stop(ctx)) }()
-	q, err := dialQueue(r.stack.RabbitMQ().URLs(s.Vhost())[0], l.queue())
+	q, err := dialQueue(r.stack.RabbitMQ().URLs(s.Queues.Vhost)[0], l.queue())
 	if err != nil {
 		return sample, err
 	}

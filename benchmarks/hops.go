@@ -73,7 +73,7 @@ func (r *runner) measureHops(ctx context.Context, tickets schedule, into HopTime
 	if err := errors.Join(err, log.stop(ctx)); err != nil {
 		return err
 	}
-	produced, err := s.Produced(ctx)
+	produced, err := s.Topics.Produced(ctx)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (r *runner) measureHops(ctx context.Context, tickets schedule, into HopTime
 // awaitSent waits until the rows of all emails say SENT.
 func (s *system) awaitSent(ctx context.Context, run *ticketRun) error {
 	return await(ctx, 2*pollEvery, requestTimeout, func() (bool, error) {
-		sent, err := s.SentAt(ctx, run.keys)
+		sent, err := s.Tables.SentAt(ctx, run.keys)
 		return len(sent) == len(run.keys), err
 	})
 }

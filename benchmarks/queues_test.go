@@ -26,7 +26,7 @@ func TestLongTheBrokerAppliesThePrefetchOfACell(t *testing.T) {
 			s, err := r.start(ctx, systemConfig{name: "queue", env: l.pinned(prefetch), defaults: true})
 			require.NoError(t, err)
 			defer func() { require.NoError(t, s.stop(ctx)) }()
-			q, err := dialQueue(r.stack.RabbitMQ().URLs(s.Vhost())[0], l.queue())
+			q, err := dialQueue(r.stack.RabbitMQ().URLs(s.Queues.Vhost)[0], l.queue())
 			require.NoError(t, err)
 			defer func() { require.NoError(t, q.conn.Close()) }()
 

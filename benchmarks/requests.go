@@ -135,7 +135,7 @@ func (r *runner) startMonolithFor(ctx context.Context, built riverBuild, _ reque
 	}
 	process := s.Processes()[0]
 	return &requestTaker{
-		mailServer: mailServer{server: s.server}, database: s.Databases()[0].URL, addr: s.Target.(*targets.Monolith).Addr(process.Name()),
+		mailServer: mailServer{server: s.server}, database: s.Databases()[0].URL, addr: targets.PartsOf(s.Target).Services.Addr(process.Name()),
 		kill: process.Kill, restart: process.Restart, stop: s.stop, programs: func() map[string][]int { return programsOf(s) },
 	}, nil
 }

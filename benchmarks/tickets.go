@@ -49,7 +49,7 @@ func drawTicketsAt(seed uint64, purpose string, n int, perSecond float64) (sched
 func (s *system) book(ctx context.Context, tickets schedule) error {
 	for _, t := range tickets {
 		bounded, cancel := context.WithTimeout(ctx, requestTimeout)
-		err := s.Book(bounded, t.Op.booking, t.Op.recipient)
+		err := s.Bookings.Book(bounded, t.Op.booking, t.Op.recipient)
 		cancel()
 		if err != nil {
 			return err
@@ -78,7 +78,7 @@ func (s *system) confirm(ctx context.Context, tickets schedule) (*ticketRun, err
 	loadgen.Drive(ctx, &driver, start, tickets, func(ctx context.Context, t ticket, _ int64) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		if outcome, _ := s.ConfirmBooked(ctx, t.booking); outcome == evidence.OpOK {
+		if outcome, _ := s.Bookings.ConfirmBooked(ctx, t.booking); outcome == evidence.OpOK {
 			run.answered[t.i] = evidence.Now()
 		}
 	})

@@ -153,7 +153,7 @@ func (w *waiting) piledUp(ctx context.Context) bool {
 	if tickets < outageTickets || w.askStale == nil {
 		return tickets >= outageTickets
 	}
-	total, err := w.stale.Campaigner.CampaignTotal(ctx, w.stale.ID)
+	total, err := w.env.Parts.Campaigns.Total(ctx, w.stale.ID)
 	return err == nil && total == staleMails
 }
 

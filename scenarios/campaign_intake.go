@@ -91,7 +91,7 @@ func newTwoCallers(env *runner.Env) *twoCallers {
 	first := runner.NewMarketing(env, "spring", "reader", 0)
 	second := runner.NewMarketing(env, "spring", "reader", 0)
 	c := &twoCallers{Task: faults.NewTask(), env: env, callers: []*runner.Marketing{first, second}}
-	if first.Campaigner == nil {
+	if first.CheckTarget() != nil {
 		return c
 	}
 	var deal []string

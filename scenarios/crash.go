@@ -164,37 +164,18 @@ const (
 	crashFind = 30 * time.Second
 )
 
-// crashable is a target whose processes stop at crash points; the pipeline is one.
-type crashable interface {
-	targets.Target
-	runner.Changer
-	CrashPoints(process string) *targets.CrashPoints
-	States(ctx context.Context) (map[string]string, error)
-	PurgeRetryQueues(ctx context.Context) (int, error)
-	ExpireNow(ctx context.Context, keys []string) (int, error)
-	ProduceMalformedEvent(ctx context.Context, key, value string) error
-	ParkedLike(ctx context.Context, value string) (parked, alerts int, err error)
-	WriteRefusedEvent(ctx context.Context, name string) error
-	DeadEvent(ctx context.Context, name string) (bool, error)
-	ReplayOne(ctx context.Context, process, key string, attempts int) (targets.ReplayReport, error)
-	DiscardOne(ctx context.Context, process, key string) error
-	CampaignWhy(ctx context.Context, c targets.CampaignRequest) (targets.CampaignResult, evidence.OpOutcome, error)
-	CampaignKey(id, recipient string) string
-}
-
 // crashRun is what the faults of one variant share. They take place one after another.
 type crashRun struct {
 	env        *runner.Env
-	target     crashable         // nil: the target has no crash points
 	lastKilled map[string]string // kind of process → the last one that was killed or paused
 	latest     *crashCase        // the last one that was injected
 }
 
+// hasCrashPoints reports a pipeline whose processes stop at crash points.
+func hasCrashPoints(env *runner.Env) bool { return env.System.CrashPoints && env.Parts.Topics != nil }
+
 func crashFaults(env *runner.Env, cases []*crashCase) []faults.Fault {
 	r := &crashRun{env: env, lastKilled: map[string]string{}}
-	if t, ok := env.Target.(crashable); ok && env.System.CrashPoints {
-		r.target = t
-	}
 	all := make([]faults.Fault, len(cases))
 	for i, s := range cases {
 		s.run = r
@@ -255,7 +236,7 @@ func (s *crashCase) Harm() evidence.Harm {
 }
 
 func (s *crashCase) Available() error {
-	if s.run.target == nil {
+	if !hasCrashPoints(s.run.env) {
 		return errors.New("the target has no crash points, or was built without them")
 	}
 	return nil
@@ -318,7 +299,7 @@ func (s *crashCase) try(ctx context.Context) error {
 // other one leads and has the clients.
 func (s *crashCase) victim() targets.Process {
 	var kind []targets.Process
-	for _, p := range s.run.target.Processes() {
+	for _, p := range s.run.env.Target.Processes() {
 		if strings.HasPrefix(p.Name(), s.point.Process+"-") {
 			kind = append(kind, p)
 		}
@@ -373,12 +354,12 @@ func (s *crashCase) runBatch(ctx context.Context, victim targets.Process, passag
 
 func (s *crashCase) key(b runner.Booking) string {
 	if s.point.Path == pathOffer {
-		return s.run.target.CampaignKey(s.campaign(), b.Recipient)
+		return targets.CampaignKey(s.campaign(), b.Recipient)
 	}
 	if s.point.Group == groupRequest {
 		return targets.Notification{Key: b.ID}.DedupeKey()
 	}
-	return s.run.target.Key(b.ID, 1)
+	return s.run.env.Target.Key(b.ID, 1)
 }
 
 // campaign of this crash point. Each batch brings new recipients.
@@ -472,13 +453,13 @@ func (s *crashCase) Witness(ctx context.Context) (faults.Witness, error) {
 			text += ", and was resumed when another had finished its work"
 		}
 	}
-	return faults.Witness{Text: text, Count: 1, Keys: keys}, s.checkReported(ctx)
+	return faults.Witness{Text: text, Count: 1, Keys: keys}, s.checkReported(ctx, s.run.env.Parts.Tables.States)
 }
 
 // checkReported compares the reported status of each email with its row.
-func (s *crashCase) checkReported(ctx context.Context) error {
+func (s *crashCase) checkReported(ctx context.Context, readStates func(context.Context) (map[string]string, error)) error {
 	began, deadline := evidence.Now(), time.Now().Add(reportBound)
-	states, err := s.run.target.States(ctx)
+	states, err := readStates(ctx)
 	if err != nil {
 		return err
 	}
@@ -489,9 +470,9 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 		key := s.key(b)
 		var reported string
 		err := infra.Until(ctx, 50*time.Millisecond, func() (_ bool, err error) {
-			reported, err = s.run.target.ReportedStatus(ctx, b.ID)
+			reported, err = s.run.env.Parts.Customer.ReportedStatus(ctx, b.ID)
 			if err == nil && !statusFits(states[key], reported) {
-				states, err = s.run.target.States(ctx) // the row may have changed since it was read
+				states, err = readStates(ctx) // the row may have changed since it was read
 			}
 			return err != nil || statusFits(states[key], reported) || time.Now().After(deadline), err
 		})

@@ -56,30 +56,30 @@ func (p *batch) past(ctx context.Context) error {
 			if err := p.confirm(ctx, b); err != nil {
 				return err
 			}
-			return p.op(ctx, "cancel", b, func(ctx context.Context) evidence.OpOutcome { return p.run.target.Cancel(ctx, b.ID) })
+			return p.op(ctx, "cancel", b, func(ctx context.Context) evidence.OpOutcome { return p.run.env.Target.Cancel(ctx, b.ID) })
 		})
 	case pathReplayed:
 		return p.oneByOne(ctx, p.replay)
 	case pathDiscarded:
 		return p.oneByOne(ctx, p.discard)
 	case pathStolen:
-		_, err := p.run.target.PurgeRetryQueues(ctx)
+		_, err := p.run.env.Parts.Queues.PurgeRetryQueues(ctx)
 		return err
 	case pathOutdated:
-		if _, err := p.run.target.PurgeRetryQueues(ctx); err != nil {
+		if _, err := p.run.env.Parts.Queues.PurgeRetryQueues(ctx); err != nil {
 			return err
 		}
-		_, err := p.run.target.ExpireNow(ctx, p.keys())
+		_, err := p.run.env.Parts.Tables.ExpireNow(ctx, p.keys())
 		return err
 	case pathOrphan:
 		return nil // its lease runs out by itself
 	case pathMalformed:
 		return p.oneByOne(ctx, func(ctx context.Context, b runner.Booking) error {
-			return p.run.target.ProduceMalformedEvent(ctx, b.ID, "no event: "+b.ID)
+			return p.run.env.Parts.Topics.ProduceRecord(ctx, p.run.env.Topic, b.ID, "no event: "+b.ID)
 		})
 	case pathBroken:
 		return p.oneByOne(ctx, func(ctx context.Context, b runner.Booking) error {
-			return p.run.target.WriteRefusedEvent(ctx, "broken:"+b.ID)
+			return p.run.env.Parts.Outbox.WriteRefusedEvent(ctx, "broken:"+b.ID)
 		})
 	case pathOffer:
 		return p.offer(ctx)
@@ -91,7 +91,7 @@ func (p *batch) past(ctx context.Context) error {
 
 // waitsFor says what the batch still waits for, "" for nothing.
 func (p *batch) waitsFor(ctx context.Context) (string, error) {
-	pending, err := p.run.target.Pending(ctx)
+	pending, err := p.run.env.Target.Pending(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -111,7 +111,7 @@ func (p *batch) waitsFor(ctx context.Context) (string, error) {
 
 // unread names a request that is still in the topic.
 func (p *batch) unread(ctx context.Context) (string, error) {
-	states, err := p.run.target.States(ctx)
+	states, err := p.run.env.Parts.Tables.States(ctx)
 	for _, key := range p.keys() {
 		if states[key] == "" {
 			return key + " has no row", err
@@ -127,13 +127,13 @@ func (p *batch) request(ctx context.Context, b runner.Booking) error {
 	if path == pathWithdrawn {
 		n.SendAfter, n.Then = runner.Duration(crashLease), []runner.Step{{Do: runner.Cancel}}
 	}
-	runner.NewClients(p.run.target, evidence.Now, p.run.env.Record).Notify(ctx, n, "", 0)
+	runner.NewClients(p.run.env.Target, evidence.Now, p.run.env.Record).Notify(ctx, n, "", 0)
 	return ctx.Err()
 }
 
 func (p *batch) unparked(ctx context.Context) (string, error) {
 	for _, b := range p.customers {
-		parked, alerts, err := p.run.target.ParkedLike(ctx, "no event: "+b.ID)
+		parked, alerts, err := p.run.env.Parts.Tables.ParkedLike(ctx, "no event: "+b.ID)
 		if err != nil || parked != 1 || alerts != 1 {
 			return fmt.Sprintf("record %s is parked %d times, with %d alerts", b.ID, parked, alerts), err
 		}
@@ -143,7 +143,7 @@ func (p *batch) unparked(ctx context.Context) (string, error) {
 
 func (p *batch) undead(ctx context.Context) (string, error) {
 	for _, b := range p.customers {
-		dead, err := p.run.target.DeadEvent(ctx, "broken:"+b.ID)
+		dead, err := p.run.env.Parts.Outbox.DeadEvent(ctx, "broken:"+b.ID)
 		if err != nil || !dead {
 			return "event broken:" + b.ID + " is not dead and alerted", err
 		}
@@ -181,7 +181,7 @@ func (p *batch) confirmAll(ctx context.Context) error { return p.each(ctx, p.con
 
 func (p *batch) confirm(ctx context.Context, b runner.Booking) error {
 	return p.op(ctx, "confirm", b, func(ctx context.Context) evidence.OpOutcome {
-		return p.run.target.Confirm(ctx, b.ID, b.Recipient)
+		return p.run.env.Target.Confirm(ctx, b.ID, b.Recipient)
 	})
 }
 
@@ -206,7 +206,7 @@ func (p *batch) await(ctx context.Context, state string) error {
 	why := ""
 	wait := overdue.Begin(overdue.Progress)
 	for deadline := time.Now().Add(crashFind); time.Now().Before(deadline); {
-		states, err := p.run.target.States(ctx)
+		states, err := p.run.env.Parts.Tables.States(ctx)
 		if err != nil {
 			return err
 		}
@@ -270,7 +270,7 @@ const replayMore = 2
 // replay asks the chosen process to replay an email. Without an answer it asks another process.
 func (p *batch) replay(ctx context.Context, b runner.Booking) error {
 	return p.op(ctx, "replay", b, func(ctx context.Context) evidence.OpOutcome {
-		_, err := p.run.target.ReplayOne(ctx, p.operator(), p.key(b), replayMore)
+		_, err := p.run.env.Parts.Admin.ReplayOne(ctx, p.operator(), p.key(b), replayMore)
 		return outcomeOf(err)
 	})
 }
@@ -281,7 +281,7 @@ func (p *batch) operator() string {
 	if p.victim.Running() && !p.isCaught.Load() {
 		return p.victim.Name()
 	}
-	for _, other := range p.run.target.Processes() {
+	for _, other := range p.run.env.Target.Processes() {
 		if other.Name() != p.victim.Name() && strings.HasPrefix(other.Name(), p.point.Process+"-") {
 			return other.Name()
 		}
@@ -294,7 +294,7 @@ func (p *batch) discard(ctx context.Context, b runner.Booking) error {
 	wait := overdue.Begin(overdue.Response)
 	for deadline := time.Now().Add(crashFind); ; {
 		try, cancel := context.WithTimeout(ctx, runner.CallTimeout)
-		err := p.run.target.DiscardOne(try, p.operator(), p.key(b))
+		err := p.run.env.Parts.Admin.DiscardOne(try, p.operator(), p.key(b))
 		cancel()
 		if err == nil {
 			return p.replay(ctx, b)
@@ -316,7 +316,7 @@ func (p *batch) offer(ctx context.Context) error {
 	}
 	o := evidence.Op{Name: "campaign", Key: offered.ID, Intended: evidence.Now()}
 	return p.operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
-		result, outcome, _ := p.run.target.CampaignWhy(ctx, targets.CampaignRequest{
+		result, outcome, _ := p.run.env.Parts.Campaigns.Submit(ctx, targets.CampaignRequest{
 			ID: offered.ID, Process: p.operator(), Recipients: slices.Values(offered.Recipients),
 		})
 		c := offered

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/runner"
+	"mailproof/harness/targets"
 )
 
 // changingRow reports "sent", and its row takes the next state at that moment.
 type changingRow struct {
-	crashable
+	targets.Target
+	targets.Answering
 	state, next string
 }
 
@@ -31,9 +33,10 @@ func TestAReportedStatusIsComparedWithTheCurrentRow(t *testing.T) {
 	for failures, next := range []string{"sent", "dead"} {
 		synctest.Test(t, func(t *testing.T) {
 			var found runner.Findings
-			s := &crashCase{customers: []runner.Booking{{}}, run: &crashRun{env: &runner.Env{}, target: &changingRow{state: "sending", next: next}}}
-			s.run.env.Findings = &found
-			require.NoError(t, s.checkReported(t.Context()))
+			row := &changingRow{state: "sending", next: next}
+			env := &runner.Env{Target: row, Parts: targets.Parts{Customer: row}, Findings: &found}
+			s := &crashCase{customers: []runner.Booking{{}}, run: &crashRun{env: env}}
+			require.NoError(t, s.checkReported(t.Context(), row.States))
 			require.Len(t, found.Findings, failures)
 		})
 	}

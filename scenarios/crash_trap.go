@@ -36,7 +36,7 @@ func (s *crashCase) arm(ctx context.Context, victim targets.Process, passage int
 
 // armBuild uses a crash point of the tagged build.
 func (s *crashCase) armBuild(victim targets.Process, passage int) (trap, error) {
-	points := s.run.target.CrashPoints(victim.Name())
+	points := s.run.env.Parts.Services.CrashPoints(victim.Name())
 	action := map[string]string{actKill: "kill", actPause: "stop"}[s.act]
 	if err := points.Arm(s.point.Name, action, passage); err != nil {
 		return trap{}, err

@@ -57,7 +57,7 @@ const (
 type replays struct {
 	*faults.Task
 	env    *runner.Env
-	target runner.Replayer
+	target *targets.Admin
 	rule   string
 
 	mu      sync.Mutex
@@ -66,7 +66,7 @@ type replays struct {
 
 func newReplays(env *runner.Env) *replays {
 	r := &replays{Task: faults.NewTask(), env: env}
-	r.target, _ = env.Target.(runner.Replayer)
+	r.target = env.Parts.Admin
 	return r
 }
 

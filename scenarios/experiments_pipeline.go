@@ -11,7 +11,6 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/overdue"
-	"mailproof/harness/runner"
 	"mailproof/internal/plural"
 )
 
@@ -180,8 +179,7 @@ func runRelayLock(ctx context.Context, s *experimentEnv) (string, error) {
 // runOutboxBatch uses the outbox of the mail service: its relay is the same code, and the booking
 // service ignores events that are not its own.
 func runOutboxBatch(ctx context.Context, s *experimentEnv) (string, error) {
-	target, ok := s.Target.(runner.Repeater)
-	if !ok {
+	if s.Parts.Topics == nil {
 		return "", errors.New("the target publishes no events about emails")
 	}
 	conn, err := s.database(ctx, "notify")
@@ -192,7 +190,7 @@ func runOutboxBatch(ctx context.Context, s *experimentEnv) (string, error) {
 	// A record of 1.2 MB is above what the topic takes.
 	if _, err := conn.Exec(ctx, `INSERT INTO outbox (event_id, topic, key, event_type, payload)
 SELECT gen_random_uuid(), $1, 'lab-batch', 'Lab' || n, jsonb_build_object('n', n, 'fill', CASE n WHEN 3 THEN repeat('x', 1200000) ELSE '' END)
-FROM generate_series(1, 5) n ORDER BY n`, target.MailTopic()); err != nil {
+FROM generate_series(1, 5) n ORDER BY n`, s.Parts.Topics.Mail); err != nil {
 		return "", err
 	}
 	const stateSQL = `SELECT string_agg(right(event_type, 1) || CASE
@@ -215,15 +213,14 @@ FROM generate_series(1, 5) n ORDER BY n`, target.MailTopic()); err != nil {
 // runDuplicateEvent confirms a booking and publishes its event again, more times.
 func runDuplicateEvent(more int, foreign bool) func(context.Context, *experimentEnv) (string, error) {
 	return func(ctx context.Context, s *experimentEnv) (string, error) {
-		topic, ok := s.Target.(runner.Repeater)
-		if !ok {
+		if s.Parts.Topics == nil {
 			return "", errors.New("the target's events cannot be repeated")
 		}
 		if err := s.confirm(ctx); err != nil {
 			return "", err
 		}
 		for range more {
-			if err := topic.RepeatConfirm(ctx, s.booking.ID, foreign); err != nil {
+			if err := s.Parts.Topics.RepeatConfirm(ctx, s.booking.ID, foreign); err != nil {
 				return "", err
 			}
 		}
@@ -238,14 +235,13 @@ func rowsAndCopies(ctx context.Context, s *experimentEnv) (string, error) {
 }
 
 func runTombstone(ctx context.Context, s *experimentEnv) (string, error) {
-	topic, ok := s.Target.(runner.Repeater)
-	if !ok {
+	if s.Parts.Topics == nil {
 		return "", errors.New("the target's events cannot be forged")
 	}
-	if err := topic.Book(ctx, s.booking.ID, s.booking.Recipient); err != nil {
+	if err := s.Parts.Bookings.Book(ctx, s.booking.ID, s.booking.Recipient); err != nil {
 		return "", err
 	}
-	if err := topic.CancelOvertakes(ctx, s.booking.ID, s.booking.Recipient); err != nil {
+	if err := s.Parts.Topics.CancelOvertakes(ctx, s.booking.ID, s.booking.Recipient); err != nil {
 		return "", err
 	}
 	if _, err := await(ctx, s, "the tombstone", "notify", `SELECT status FROM notifications WHERE dedupe_key = $1`,

@@ -216,7 +216,7 @@ func (h *handingOver) sellTickets(ctx context.Context, group string) []runner.Bo
 func (h *handingOver) awaitTickets(ctx context.Context, bookings []runner.Booking) (inTime bool) {
 	inTime = awaitUntil(ctx, time.Now().Add(handoverLimit(h.fault())), func() bool {
 		return !slices.ContainsFunc(bookings, func(b runner.Booking) bool {
-			status, err := h.env.Target.(runner.StatusReporter).ReportedStatus(ctx, b.ID)
+			status, err := h.env.Parts.Customer.ReportedStatus(ctx, b.ID)
 			return err != nil || status == "pending"
 		})
 	})

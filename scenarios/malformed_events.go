@@ -26,7 +26,7 @@ func malformedEvents() runner.Scenario {
 		Load:       runner.Load{Baseline: 20, Bookings: 320, PerSecond: 45},
 		FaultNames: []string{"malformed-events"},
 		Faults: func(env *runner.Env) []faults.Fault {
-			target := env.Target.(runner.TopicTarget)
+			topics := env.Parts.Topics
 			r := env.Rand("malformed")
 			events := runner.MalformedRecords(r, runner.BookingEvent())
 			mailEvents := runner.MalformedRecords(r, runner.MailEvent())
@@ -34,11 +34,11 @@ func malformedEvents() runner.Scenario {
 			return []faults.Fault{faults.NewInputs("malformed-events", 50*time.Millisecond, 4*malformedCount, func(ctx context.Context, n int) (string, error) {
 				switch i := n / 4; n % 4 {
 				case 0:
-					return "mail events", target.ProduceRecord(ctx, target.MailTopic(), mailEvents[i%len(mailEvents)], mailEvents[i%len(mailEvents)])
+					return "mail events", topics.ProduceRecord(ctx, topics.Mail, mailEvents[i%len(mailEvents)], mailEvents[i%len(mailEvents)])
 				case 1:
-					return "messages", target.PublishMalformed(ctx, messages[i%len(messages)])
+					return "messages", env.Parts.Queues.PublishMalformed(ctx, messages[i%len(messages)])
 				default: // every second input, so that good events stand between them
-					return "events", target.ProduceRecord(ctx, target.Topic(), fmt.Sprint(n), events[(2*i+n%4)%len(events)])
+					return "events", topics.ProduceRecord(ctx, topics.Events, fmt.Sprint(n), events[(2*i+n%4)%len(events)])
 				}
 			})}
 		},

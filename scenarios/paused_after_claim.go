@@ -64,15 +64,14 @@ func pausedAfterClaim() runner.Scenario {
 func pauseAfterClaim(env *runner.Env) faults.Outage {
 	victim := env.Sender()
 	o := faults.Outage{Title: faultPausedAfterClaim, Target: victim.Name(), Processes: []string{victim.Name()}, Cleanup: victim.Resume}
-	target, ok := env.Target.(crashable)
-	if !ok {
+	if !hasCrashPoints(env) {
 		o.Unavailable = errors.New("the target has no crash points")
 		return o
 	}
 	o.Inject = func(ctx context.Context) (faults.Witness, error) {
 		wait := overdue.Begin(overdue.Progress)
 		for range pauseTries {
-			keys, err := pauseUntilResent(ctx, env, target)
+			keys, err := pauseUntilResent(ctx, env)
 			if err != nil {
 				return faults.Witness{}, err
 			}
@@ -91,14 +90,14 @@ func pauseAfterClaim(env *runner.Env) faults.Outage {
 const resentSQL = `SELECT dedupe_key FROM notifications WHERE status = 'SENT' AND token > 1 AND first_claimed_at < $1 AND sent_at > $1`
 
 // pauseUntilResent returns the emails that another process has delivered during one pause of the sender.
-func pauseUntilResent(ctx context.Context, env *runner.Env, target crashable) (keys []string, err error) {
+func pauseUntilResent(ctx context.Context, env *runner.Env) (keys []string, err error) {
 	conn, err := env.ConnectToEmails(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = conn.Close(ctx) }()
 	victim := env.Sender()
-	points := target.CrashPoints(victim.Name())
+	points := env.Parts.Services.CrashPoints(victim.Name())
 	if err := points.Arm(beforeMailFrom, "stop", 1); err != nil {
 		return nil, err
 	}

@@ -60,44 +60,37 @@ func RandomInput(length time.Duration) runner.Scenario {
 	}
 }
 
-// open is a target whose topics, queues and HTTP endpoints can be reached.
-type open interface {
-	runner.TopicTarget
-	Addr(process string) string
-	WebhookURL(process string) string
-	Counted(ctx context.Context, process, metric string) (float64, error)
-}
-
 // randomInputs is the fault, and the measurement of what the services need meanwhile.
 type randomInputs struct {
 	*faults.Inputs
 	env     *runner.Env
-	target  open
 	r       *rand.Rand
 	samples map[string][]float64 // process and metric → values in order of time
 }
 
 func newRandomInputs(env *runner.Env, length time.Duration) *randomInputs {
-	i := &randomInputs{env: env, target: env.Target.(open), r: env.Rand("random input"), samples: map[string][]float64{}}
+	i := &randomInputs{env: env, r: env.Rand("random input"), samples: map[string][]float64{}}
 	type inputKind struct {
 		name string
 		put  func(ctx context.Context) error
 	}
 	inputKinds := []inputKind{
 		{"requests to bookingd", func(ctx context.Context) error { return i.request(ctx, i.url("bookingd-1", "/bookings")) }},
-		{"events", func(ctx context.Context) error { return i.record(ctx, i.target.Topic(), runner.BookingEvent()) }},
+		{"events", func(ctx context.Context) error {
+			return i.record(ctx, i.env.Parts.Topics.Events, runner.BookingEvent())
+		}},
 		{"messages", func(ctx context.Context) error {
-			return i.target.PublishMalformed(ctx, pick(i.r, runner.MalformedMessages(i.r)))
+			return i.env.Parts.Queues.PublishMalformed(ctx, pick(i.r, runner.MalformedMessages(i.r)))
 		}},
 		{"requests to notifyd", func(ctx context.Context) error {
 			return i.request(ctx, i.url("notifyd-1", pick(i.r, []string{"/admin/dlq", "/admin/mail", "/campaigns", "/metrics", "/readyz", "/healthz"})))
 		}},
-		{"mail events", func(ctx context.Context) error { return i.record(ctx, i.target.MailTopic(), runner.MailEvent()) }},
+		{"mail events", func(ctx context.Context) error { return i.record(ctx, i.env.Parts.Topics.Mail, runner.MailEvent()) }},
 		{"odd replies", i.oddReply},
 		{"half requests", i.halfRequest},
 	}
 	if env.Variant.HTTP {
-		inputKinds = append(inputKinds, inputKind{"webhooks", func(ctx context.Context) error { return i.request(ctx, i.target.WebhookURL("notifyd-1")) }})
+		inputKinds = append(inputKinds, inputKind{"webhooks", func(ctx context.Context) error { return i.request(ctx, i.env.Parts.Services.WebhookURL("notifyd-1")) }})
 	}
 	i.Inputs = faults.NewInputs("random-input", inputEvery, int(length/inputEvery), func(ctx context.Context, n int) (string, error) {
 		if n%20 == 0 {
@@ -142,11 +135,11 @@ func (i *randomInputs) record(ctx context.Context, topic string, valid map[strin
 	if len(body) > 0 && i.r.IntN(4) == 0 {
 		body = body[:i.r.IntN(len(body))]
 	}
-	return i.target.ProduceRecord(ctx, topic, i.text(), body)
+	return i.env.Parts.Topics.ProduceRecord(ctx, topic, i.text(), body)
 }
 
 func (i *randomInputs) url(process, path string) string {
-	return "http://" + i.target.Addr(process) + path
+	return "http://" + i.env.Parts.Services.Addr(process) + path
 }
 
 // request makes a request that no client makes. None of them names a booking or an email of a customer.
@@ -190,7 +183,7 @@ func (i *randomInputs) halfRequest(ctx context.Context) error {
 	process, open := pick(i.r, []string{"bookingd-1", "notifyd-1"}), time.Duration(i.r.IntN(40))*time.Second
 	request := "POST /bookings HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1000\r\n\r\n{" + i.text()
 	request = request[:i.r.IntN(len(request))]
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", i.target.Addr(process))
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", i.env.Parts.Services.Addr(process))
 	if err != nil {
 		return err
 	}
@@ -217,9 +210,9 @@ func (i *randomInputs) oddReply(context.Context) error {
 var grows = map[string]float64{"go_goroutines": 30, "process_open_fds": 30, "go_memstats_heap_inuse_bytes": 32 << 20}
 
 func (i *randomInputs) measure(ctx context.Context) {
-	for _, p := range i.target.(targets.Target).Processes() {
+	for _, p := range i.env.Target.Processes() {
 		for metric := range grows {
-			if v, err := i.target.Counted(ctx, p.Name(), metric); err == nil && v > 0 {
+			if v, err := i.env.Parts.Services.Counted(ctx, p.Name(), metric); err == nil && v > 0 {
 				i.samples[p.Name()+" "+metric] = append(i.samples[p.Name()+" "+metric], v)
 			}
 		}

@@ -48,17 +48,10 @@ type hookServer interface {
 	Advance(d time.Duration)
 }
 
-// counting is a target whose mail service counts what it did.
-type counting interface {
-	runner.Changer
-	Counted(ctx context.Context, process, metric string) (float64, error)
-}
-
 // hooking loses, duplicates and forges webhooks, and lets some emails bounce.
 type hooking struct {
 	env    *runner.Env
 	server hookServer // nil: the mail server sends none
-	target counting   // nil: the target reports no status
 	back   []runner.Booking
 	rules  []string
 }
@@ -66,7 +59,6 @@ type hooking struct {
 func newHooking(env *runner.Env) *hooking {
 	h := &hooking{env: env, back: env.Plan.DuringFaults[:min(returned, len(env.Plan.DuringFaults))]}
 	h.server, _ = env.Mail.(hookServer)
-	h.target, _ = env.Target.(counting)
 	return h
 }
 
@@ -74,7 +66,7 @@ func (*hooking) Name() string   { return faultWebhooks }
 func (*hooking) Target() string { return "mail API" }
 
 func (h *hooking) Available() error {
-	if h.server == nil || h.target == nil {
+	if h.server == nil || h.env.Parts.Customer == nil {
 		return errors.New("the mail server sends no webhooks, or the target reports no status of emails")
 	}
 	return nil
@@ -130,11 +122,11 @@ func (h *hooking) Witness(ctx context.Context) (faults.Witness, error) {
 	if err := h.lie(ctx); err != nil {
 		return faults.Witness{}, err
 	}
-	byWebhook, err := h.target.Counted(ctx, "notifyd-1", `notifyd_webhooks_total{result="found"}`)
+	byWebhook, err := h.env.Parts.Services.Counted(ctx, "notifyd-1", `notifyd_webhooks_total{result="found"}`)
 	if err != nil {
 		return faults.Witness{}, err
 	}
-	listed, err := h.target.Counted(ctx, "notifyd-1", `notifyd_reconciled_total{result="found"}`)
+	listed, err := h.env.Parts.Services.Counted(ctx, "notifyd-1", `notifyd_reconciled_total{result="found"}`)
 	if err != nil {
 		return faults.Witness{}, err
 	}
@@ -182,7 +174,7 @@ func (h *hooking) awaitReported(ctx context.Context) ([]string, error) {
 	for i, b := range h.back {
 		keys[i] = h.env.Target.Key(b.ID, 1)
 		for {
-			status, err := h.target.ReportedStatus(ctx, b.ID)
+			status, err := h.env.Parts.Customer.ReportedStatus(ctx, b.ID)
 			if err != nil {
 				return nil, fmt.Errorf("reported status of the email of %s: %w", b.Recipient, err)
 			}

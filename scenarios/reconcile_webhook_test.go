@@ -18,7 +18,7 @@ import (
 // teller is a target that tells of one email what a function says.
 type teller struct {
 	targets.Target
-	counting
+	targets.Answering
 	told func() (string, error)
 }
 
@@ -46,7 +46,7 @@ func TestABounceThatIsNeverReportedFails(t *testing.T) {
 				began := time.Now()
 				who := teller{told: func() (string, error) { return c.told(time.Since(began)) }}
 				h := &hooking{
-					env: &runner.Env{Target: who, Missed: func(m runner.MissedLimit) { own.Missed = append(own.Missed, m) }}, target: who,
+					env:  &runner.Env{Target: who, Parts: targets.Parts{Customer: who}, Missed: func(m runner.MissedLimit) { own.Missed = append(own.Missed, m) }},
 					back: []runner.Booking{{ID: "b1", Recipient: "a@x.test"}, {ID: "b2", Recipient: "b@x.test"}},
 				}
 				keys, err := h.awaitReported(t.Context())

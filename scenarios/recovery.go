@@ -64,7 +64,7 @@ func recovery() runner.Scenario {
 		NeedsProcesses: "it needs the pg_dump of the server's version",
 		Faults: func(env *runner.Env) []faults.Fault {
 			r := &recovering{
-				Env: env, pipeline: env.Target.(*targets.Pipeline),
+				Env:         env,
 				postgresBin: setup.Locate().PostgresBin, extraCopy: procedures[env.Variant.Procedure].extraCopy,
 			}
 			return faults.Sequence(evidence.Now, nil, faults.Outage{Title: faultDataLost, Target: env.Variant.Procedure, Inject: r.run})
@@ -106,7 +106,6 @@ func checkRecoveryAsPromised(e *verify.Evidence, r *verify.Report) {
 // recovering is one run of a procedure. Its first error cancels ctx, and so ends the later steps.
 type recovering struct {
 	*runner.Env
-	pipeline             *targets.Pipeline
 	postgresBin          string
 	ctx                  context.Context
 	cancel               context.CancelCauseFunc
@@ -161,7 +160,7 @@ func (r *recovering) play(stage int) {
 		if name, _, _ := strings.Cut(o.Booking, "."); stage < afterLoss && r.Sender().Running() {
 			finishes := o.Name == "cancel" || customerGroups[name].accepted <= stage
 			r.await("notifyd has handled "+o.Booking, func() (bool, error) {
-				state, err := r.pipeline.Desk().State(r.ctx, o.Key)
+				state, err := r.Parts.Desk.State(r.ctx, o.Key)
 				return state != "" && (!finishes || !r.pending(o.Booking)), err
 			})
 		}
@@ -188,7 +187,7 @@ func (r *recovering) restoreNotifyd(recoverBookings func()) int {
 		delete(moving, "queue q.notify.dlq") // the messages of lost rows stay there
 		return moving, err
 	}
-	r.check(errorOf(r.pipeline.Command(r.ctx, "notifyd", "campaign", "stop", "offer")))
+	r.check(errorOf(r.Parts.Services.Command(r.ctx, "notifyd", "campaign", "stop", "offer")))
 	recoverBookings()
 	r.check(errors.Join(r.Mail.Refuse(), r.Sender().Restart(r.ctx)))
 	r.await("notifyd has no lag", func() (bool, error) { return r.unreadEvents() == 0, nil })
@@ -199,7 +198,7 @@ func (r *recovering) restoreNotifyd(recoverBookings func()) int {
 func (r *recovering) loseNone() int {
 	return r.restoreNotifyd(func() {
 		move := []string{"offsets", "move", "--since", time.Now().Add(-10 * time.Minute).Format(time.RFC3339), "--execute"}
-		r.awaitKafka("notifyd's session has ended", func() (bool, error) { return succeeded(errorOf(r.pipeline.Command(r.ctx, "notifyd", move...))) })
+		r.awaitKafka("notifyd's session has ended", func() (bool, error) { return succeeded(errorOf(r.Parts.Services.Command(r.ctx, "notifyd", move...))) })
 	})
 }
 
@@ -212,7 +211,7 @@ func (r *recovering) restoreBookings() int {
 	r.play(beforeLoss)
 	r.stop("bookingd-1")
 	lost := r.restore("booking", "bookings")
-	rewind := faults.NewRewind(r.Brokers, r.pipeline.MailTopic(), r.Process("bookingd-1"), 0) // it also starts bookingd
+	rewind := faults.NewRewind(r.Brokers, r.Parts.Topics.Mail, r.Process("bookingd-1"), 0) // it also starts bookingd
 	r.check(rewind.Inject(r.ctx))
 	<-rewind.Done()
 	r.check(rewind.Remove(r.ctx))
@@ -224,7 +223,7 @@ func (r *recovering) restoreBookings() int {
 
 func (r *recovering) recreateVhost() int {
 	r.play(beforeLoss)
-	lost, err := r.pipeline.PurgeRetryQueues(r.ctx) // for an exact count: the broker's figures are seconds old
+	lost, err := r.Parts.Queues.PurgeRetryQueues(r.ctx) // for an exact count: the broker's figures are seconds old
 	r.check(errors.Join(err, r.Stack.RabbitMQ().DeleteVhost(r.ctx, r.Vhost)))
 	r.play(afterLoss)
 	r.check(r.Stack.RabbitMQ().CreateVhost(r.ctx, r.Vhost))
@@ -235,14 +234,14 @@ func (r *recovering) recreateTopics() int {
 	r.stop("notifyd-1")
 	r.play(beforeLoss)
 	lost := r.unreadEvents()
-	for _, topic := range []string{r.Topic, r.pipeline.MailTopic()} {
+	for _, topic := range []string{r.Topic, r.Parts.Topics.Mail} {
 		r.check(kafka.DeleteTopics(r.ctx, r.Brokers, topic))
 		r.awaitKafka("the topic is created", func() (bool, error) { return succeeded(r.Stack.Kafka().CreateTopic(r.ctx, topic, 6)) })
 	}
 	r.play(afterLoss)
 	r.check(r.Sender().Restart(r.ctx))
 	r.reEmit(func(o evidence.Op) bool { return !strings.HasPrefix(o.Booking, "old-") }) // the others depend on --unanswered
-	r.check(errorOf(r.pipeline.Command(r.ctx, "bookingd", "re-emit", "--unanswered", "--older-than", "0s")))
+	r.check(errorOf(r.Parts.Services.Command(r.ctx, "bookingd", "re-emit", "--unanswered", "--older-than", "0s")))
 	return lost
 }
 
@@ -253,7 +252,7 @@ func (r *recovering) reEmit(selects func(evidence.Op) bool) {
 			args = append(args, o.Booking)
 		}
 	}
-	r.check(errorOf(r.pipeline.Command(r.ctx, "bookingd", args...)))
+	r.check(errorOf(r.Parts.Services.Command(r.ctx, "bookingd", args...)))
 }
 
 // unreadEvents waits until bookingd has published its events, and returns notifyd's lag.
@@ -267,13 +266,13 @@ func (r *recovering) unreadEvents() int {
 }
 
 func (r *recovering) pending(booking string) bool {
-	status, err := r.pipeline.ReportedStatus(r.ctx, booking)
+	status, err := r.Parts.Customer.ReportedStatus(r.ctx, booking)
 	r.check(err)
 	return status == "pending"
 }
 
 func (r *recovering) request(o evidence.Op) {
-	r.check(r.Customer().Operate(r.ctx, o, func(ctx context.Context, o *evidence.Op) { r.pipeline.Request(ctx, o, targets.Way{}) }))
+	r.check(r.Customer().Operate(r.ctx, o, func(ctx context.Context, o *evidence.Op) { r.Parts.Customer.Request(ctx, o, targets.Way{}) }))
 }
 
 func (r *recovering) stop(process string) {

@@ -60,11 +60,10 @@ func upgrade() runner.Scenario {
 		inEveryState(p)
 	}
 	s.Faults = func(env *runner.Env) []faults.Fault {
-		target, ok := env.Target.(upgradable)
-		if !ok {
+		if env.Parts.Admin == nil {
 			return impossibleFaults(env, s.FaultsOf(env.Variant), "the target has no earlier release")
 		}
-		return append([]faults.Fault{everyState(env.Mail, env.Variant.HTTP)}, outagesInTurn(env, upgradeSteps(env, target)...)...)
+		return append([]faults.Fault{everyState(env.Mail, env.Variant.HTTP)}, outagesInTurn(env, upgradeSteps(env)...)...)
 	}
 	return s
 }

@@ -38,9 +38,9 @@ func (u upgrading) allReplaced() faults.Outage {
 				return w, err
 			}
 			w.Text = fmt.Sprintf("release %s had these emails: %s; %s", u.Variant.Release, counts, w.Text)
-			err = u.target.Migrate(ctx)
+			err = u.Parts.Services.Migrate(ctx)
 			for _, name := range processes {
-				err = errors.Join(err, u.target.Upgrade(name))
+				err = errors.Join(err, u.Parts.Services.Upgrade(name))
 			}
 			if err != nil {
 				return w, err
@@ -84,7 +84,7 @@ func (u upgrading) terminate(ctx context.Context, process string) error {
 func (u upgrading) awaitBacklog(ctx context.Context) (messages, events int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepBound)
 	defer cancel()
-	depths := u.target.Depths()
+	depths := u.Parts.Queues.Depths()
 	err = infra.Until(ctx, recoveryPoll, func() (_ bool, err error) {
 		messages, err = depths.Tickets()
 		if err != nil {
@@ -107,7 +107,7 @@ func (u upgrading) ticketsWithoutRow(ctx context.Context) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	states, err := u.target.States(ctx)
+	states, err := u.Parts.Tables.States(ctx)
 	for key := range pending {
 		if strings.HasPrefix(key, "ticket:") && states[key] == "" {
 			n++

@@ -35,23 +35,10 @@ const (
 	heldAtKill = 3
 )
 
-// upgradable is a target that was started with the programs of an earlier release.
-type upgradable interface {
-	States(ctx context.Context) (map[string]string, error)
-	Migrate(ctx context.Context) error
-	Upgrade(process string) error
-	RollBack(process string) error
-	Depths() *targets.Depths
-	ReplayOne(ctx context.Context, process, key string, attempts int) (targets.ReplayReport, error)
-}
+type upgrading struct{ *runner.Env }
 
-type upgrading struct {
-	*runner.Env
-	target upgradable
-}
-
-func upgradeSteps(env *runner.Env, target upgradable) []faults.Outage {
-	u := upgrading{env, target}
+func upgradeSteps(env *runner.Env) []faults.Outage {
+	u := upgrading{env}
 	if env.Variant.Release == targets.LastRelease() {
 		return u.rolling()
 	}
@@ -61,8 +48,8 @@ func upgradeSteps(env *runner.Env, target upgradable) []faults.Outage {
 // rolling alternates between the services, so that each of today's works with an old one. The rollback
 // comes last, so that the old programs meet what today's have stored.
 func (u upgrading) rolling() []faults.Outage {
-	upgrade := u.target.Upgrade
-	rollBack := u.target.RollBack
+	upgrade := u.Parts.Services.Upgrade
+	rollBack := u.Parts.Services.RollBack
 	return []faults.Outage{
 		u.thenBothSend(u.migrated()),
 		u.replaced(upgrade, faults.Ended("notifyd-replaced", stoppableProcess(u.Env, "notifyd-1"))),
@@ -112,7 +99,7 @@ func (u upgrading) migrated() faults.Outage {
 		},
 		Inject: func(ctx context.Context) (faults.Witness, error) {
 			text := fmt.Sprintf("today's programs migrated the tables while release %s ran, with these emails: %s", u.Variant.Release, counts)
-			return faults.Witness{Text: text, Count: 1}, u.target.Migrate(ctx)
+			return faults.Witness{Text: text, Count: 1}, u.Parts.Services.Migrate(ctx)
 		},
 	}
 }
@@ -158,7 +145,7 @@ func (u upgrading) awaitStates(ctx context.Context, missing func(states map[stri
 	ctx, cancel := context.WithTimeout(ctx, stepBound)
 	defer cancel()
 	return infra.Until(ctx, recoveryPoll, func() (bool, error) {
-		states, err := u.target.States(ctx)
+		states, err := u.Parts.Tables.States(ctx)
 		if err == nil {
 			err = missing(states)
 		}
@@ -239,7 +226,7 @@ func (u upgrading) killWhileHeld(ctx context.Context, p targets.Process) (keys [
 	if err := p.Kill(ctx); err != nil {
 		return nil, err
 	}
-	states, err := u.target.States(ctx)
+	states, err := u.Parts.Tables.States(ctx)
 	keys = slices.DeleteFunc(keys, func(key string) bool { return states[key] != "sending" })
 	if err == nil && len(keys) == 0 {
 		err = fmt.Errorf("%s had given its held emails up before it was killed", p.Name())
@@ -256,7 +243,7 @@ func (u upgrading) replayed() faults.Outage {
 			o := evidence.Op{Name: "replay", Booking: b.ID, Key: u.Target.Key(b.ID, 1), Recipient: b.Recipient}
 			replayed := 0
 			err := u.Customer().Operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
-				report, err := u.target.ReplayOne(ctx, "notifyd-1", o.Key, runner.ReplayAttempts)
+				report, err := u.Parts.Admin.ReplayOne(ctx, "notifyd-1", o.Key, runner.ReplayAttempts)
 				o.Outcome, replayed = outcomeOf(err), replayed+report.Replayed
 			})
 			text := fmt.Sprintf("%d email that died under release %s was replayed", replayed, u.Variant.Release)

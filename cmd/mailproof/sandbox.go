@@ -204,7 +204,7 @@ func (cfg sandbox) run(ctx context.Context) (err error) {
 		return fmt.Errorf("up: %w", err)
 	}
 	defer func() { err = errors.Join(err, p.Stop(stop)) }()
-	env, err := cfg.writeEnv(dir, p, p.Binaries().Notifyd, twilio.ControlURL(), "bookingd", "notifyd")
+	env, err := cfg.writeEnv(dir, p.Services, p.Services.Binaries.Notifyd, twilio.ControlURL(), "bookingd", "notifyd")
 	if err != nil {
 		return fmt.Errorf("up: %w", err)
 	}
@@ -236,7 +236,7 @@ func (cfg sandbox) runMonolith(ctx context.Context, system targets.PipelineConfi
 		return fmt.Errorf("up: %w", err)
 	}
 	defer func() { err = errors.Join(err, m.Stop(context.WithoutCancel(ctx))) }()
-	env, err := cfg.writeEnv(dir, m, m.Binaries().Monolithd, "", "monolithd")
+	env, err := cfg.writeEnv(dir, m.Services, m.Services.Binaries.Monolithd, "", "monolithd")
 	if err != nil {
 		return fmt.Errorf("up: %w", err)
 	}
@@ -246,13 +246,8 @@ func (cfg sandbox) runMonolith(ctx context.Context, system targets.PipelineConfi
 	return nil
 }
 
-type runningServices interface {
-	Environment(process string) []string
-	Addr(process string) string
-}
-
 // writeEnv makes the file from which a shell takes the services' environment. binary is one of their programs.
-func (cfg sandbox) writeEnv(dir string, running runningServices, binary, fakeSMS string, services ...string) (string, error) {
+func (cfg sandbox) writeEnv(dir string, running *targets.Services, binary, fakeSMS string, services ...string) (string, error) {
 	var b strings.Builder
 	for _, service := range services {
 		process, variable := service+"-1", strings.ToUpper(service)

@@ -48,8 +48,8 @@ webhooks   http://%s/webhooks/
 email page %s
 SMS page   %s/
 Kafka      %s, topic %s, group %s
-`, p.Addr("bookingd-1"), filepath.Join(dir, "bookingd-1.log"), p.Addr("notifyd-1"), filepath.Join(dir, "notifyd-1.log"),
-		p.Addr("notifyd-1"), cfg.webhooks, cfg.provider.page, smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topic(), p.Group())
+`, p.Services.Addr("bookingd-1"), filepath.Join(dir, "bookingd-1.log"), p.Services.Addr("notifyd-1"), filepath.Join(dir, "notifyd-1.log"),
+		p.Services.Addr("notifyd-1"), cfg.webhooks, cfg.provider.page, smsPage, strings.Join(stack.Kafka().Brokers(), ","), p.Topics.Events, p.Topics.Group)
 	cfg.explainRequests(dir, env, `  curl -sd '{"id":"b1","recipient":"guest@example.test","event":"Final"}' $BOOKINGD/bookings
   curl -sX POST $BOOKINGD/bookings/b1/confirm
   await_email b1; curl -s $BOOKINGD/bookings/b1     # the booking, with the status of its email
@@ -68,7 +68,7 @@ Kafka      %s, topic %s, group %s
 }
 
 func (cfg sandbox) explainMonolith(m *targets.Monolith, dir, env string) {
-	addr := m.Addr("monolithd-1")
+	addr := m.Services.Addr("monolithd-1")
 	_, _ = fmt.Fprintf(cfg.Out, `
 monolithd  http://%s/orders      log %s
 support    http://%s/support/

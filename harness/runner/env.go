@@ -29,6 +29,7 @@ type Proxies = faults.Proxies
 type Env struct {
 	EnvSpec
 	Target targets.Target
+	Parts  targets.Parts // of the target
 
 	Mail    faults.WatchedMailServer
 	Brokers []string // Kafka
@@ -65,14 +66,15 @@ type Env struct {
 	// Close stops everything that Open started.
 	Close func(ctx context.Context) error
 
-	changes  *changeLog // may be nil
-	log      *faults.ProviderLog
-	reader   *logReader // may be nil
-	Webhooks *faults.Webhooks
-	tokens   *faults.Tokens
-	SMS      faults.WatchedMailServer
-	Backup   faults.WatchedMailServer       // only with [System.Backup]
-	kept     func(row int64) ([]byte, bool) // the email of a row of the ledger
+	campaigns campaigner // nil: the target takes none
+	changes   *changeLog // may be nil
+	log       *faults.ProviderLog
+	reader    *logReader // may be nil
+	Webhooks  *faults.Webhooks
+	tokens    *faults.Tokens
+	SMS       faults.WatchedMailServer
+	Backup    faults.WatchedMailServer       // only with [System.Backup]
+	kept      func(row int64) ([]byte, bool) // the email of a row of the ledger
 }
 
 // Sender is the first process that sends emails.
@@ -85,14 +87,11 @@ func (env *Env) Sender() targets.Process {
 
 // Site is the system as the faults of the catalogue reach it.
 func (env *Env) Site() faults.Site {
-	runbook, _ := env.Target.(faults.Runbook)
-	var desk targets.Desk
-	if t, ok := env.Target.(interface{ Desk() targets.Desk }); ok {
-		desk = t.Desk()
-	}
+	var runbook faults.Runbook
 	var mailTopic string
-	if t, ok := env.Target.(TopicTarget); ok {
-		mailTopic = t.MailTopic()
+	if env.Parts.Topics != nil {
+		runbook = operatorsTools{env.Parts.Services, env.Parts.Outbox}
+		mailTopic = env.Parts.Topics.Mail
 	}
 	return faults.Site{
 		Mail: env.Mail, Stack: env.Stack, Proxies: env.Proxies, Monolith: env.System.Monolith,
@@ -100,9 +99,15 @@ func (env *Env) Site() faults.Site {
 		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env}, CancelLatest: env.cancelLatest,
 		Log: env.log, Webhooks: env.Webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
 		SMS: env.SMS, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe, Cancellers: env.cancellers,
-		Desk: desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens, MailTopic: mailTopic,
+		Desk: env.Parts.Desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens, MailTopic: mailTopic,
 		SubmitTwice: env.submitTwice, RepeatCancellations: env.repeatCancellations,
 	}
+}
+
+// operatorsTools are a [faults.Runbook].
+type operatorsTools struct {
+	*targets.Services
+	*targets.Outbox
 }
 
 // Outage builds a fault of the catalogue. A run with any other name is invalid.

@@ -12,14 +12,6 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// TopicTarget is a target whose topics and queues can be reached.
-type TopicTarget interface {
-	Topic() string
-	MailTopic() string
-	ProduceRecord(ctx context.Context, topic, key, value string) error
-	PublishMalformed(ctx context.Context, m amqp091.Publishing) error
-}
-
 // BookingEvent returns what a service writes.
 func BookingEvent() map[string]any {
 	return map[string]any{
@@ -115,23 +107,14 @@ func MalformedMessages(r *rand.Rand) []amqp091.Publishing {
 // ConfirmLate confirms a booking two days late: its email may not be sent any more (A2-13).
 func (env *Env) ConfirmLate(ctx context.Context, n int) (string, error) {
 	id := fmt.Sprint("old-", n)
-	topic := env.Target.(TopicTarget)
+	topics := env.Parts.Topics
 	event := BookingEvent()
 	event["event_id"] = id
 	event["booking_id"] = id
 	event["dedupe_key"] = env.Target.Key(id, 1)
 	event["occurred_at"] = time.Now().Add(-48 * time.Hour)
-	if err := env.Target.(Repeater).Book(ctx, id, "old@customers.test"); err != nil {
+	if err := env.Parts.Bookings.Book(ctx, id, "old@customers.test"); err != nil {
 		return "", err
 	}
-	return "events", topic.ProduceRecord(ctx, topic.Topic(), id, encode(event))
-}
-
-// Repeater is a target that can put a booking's events on the topic by hand; the
-// pipeline is one.
-type Repeater interface {
-	Book(ctx context.Context, booking, recipient string) error
-	RepeatConfirm(ctx context.Context, booking string, foreign bool) error
-	CancelOvertakes(ctx context.Context, booking, recipient string) error
-	MailTopic() string
+	return "events", topics.ProduceRecord(ctx, topics.Events, id, encode(event))
 }

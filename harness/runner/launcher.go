@@ -256,14 +256,6 @@ func (l *InfraLauncher) Stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// system is a target whose processes say whether they are ready.
-type system interface {
-	targets.Target
-	Unready() map[string]string
-	Environment(process string) []string
-	Binaries() targets.Binaries
-}
-
 // variantInfra is what one variant has for itself.
 type variantInfra struct {
 	spec      EnvSpec
@@ -279,8 +271,8 @@ type variantInfra struct {
 	tokens    *faults.Tokens      // nil: the system needs none
 	maillog   *maillog.Log        // nil: nothing reads the sessions as Postfix's log
 	reader    *logReader          // of maillog
-	target    system
-	pipeline  *targets.Pipeline // nil: the target is another system
+	target    targets.Target
+	parts     targets.Parts
 	logs      []*wal.Collector
 	changes   *changeLog
 	counted   map[string]int64 // what the collectors took, once they have ended
@@ -339,8 +331,8 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		return nil, err
 	}
 	running := &Env{
-		EnvSpec: spec, Target: c.target, Mail: c.server, Stack: c.stack, Proxies: c.proxies, log: c.log, Webhooks: c.webhooks, tokens: c.tokens,
-		Restore: c.stack.Restore, Unready: c.target.Unready, changes: c.changes, reader: c.reader,
+		EnvSpec: spec, Target: c.target, Parts: c.parts, Mail: c.server, Stack: c.stack, Proxies: c.proxies, log: c.log, Webhooks: c.webhooks, tokens: c.tokens,
+		Restore: c.stack.Restore, Unready: c.parts.Services.Unready, changes: c.changes, reader: c.reader,
 		Attempts: func() int { return int(c.server.Totals().Rows) },
 		Stored:   func() int { return int(c.server.Totals().Stored) },
 		Evidence: c.evidence, Counted: func() map[string]int64 { return c.counted }, Close: c.close, kept: c.server.Mail,
@@ -352,11 +344,12 @@ func (l *InfraLauncher) Open(ctx context.Context, spec EnvSpec) (_ *Env, err err
 		running.SMS = c.sms
 		running.Attempts = func() int { return int(c.server.Totals().Rows + c.sms.Totals().Rows) }
 	}
-	if c.pipeline != nil {
+	if !spec.System.Monolith {
+		running.campaigns = c.parts.Campaigns
 		running.Brokers = c.stack.Kafka().Brokers()
-		running.Topic = c.pipeline.Topic()
-		running.Group = c.pipeline.Group()
-		running.Vhost = c.pipeline.Vhost()
+		running.Topic = c.parts.Topics.Events
+		running.Group = c.parts.Topics.Group
+		running.Vhost = c.parts.Queues.Vhost
 		running.InTransit = c.inTransit
 	}
 	return running, nil
@@ -402,12 +395,14 @@ func (c *variantInfra) startSystem(ctx context.Context, cfg targets.PipelineConf
 		m, err := targets.StartMonolith(ctx, cfg)
 		if err == nil {
 			c.target = m
+			c.parts = m.Parts
 		}
 		return err
 	}
 	p, err := targets.StartPipeline(ctx, cfg)
 	if err == nil {
-		c.target, c.pipeline = p, p
+		c.target = p
+		c.parts = p.Parts
 	}
 	return err
 }
@@ -521,14 +516,14 @@ func (c *variantInfra) inTransit(ctx context.Context) (map[string]string, error)
 			moving["webhooks"] = fmt.Sprintf("%d not accepted", n)
 		}
 	}
-	unreported, err := c.pipeline.Unreported(ctx)
+	unreported, err := c.parts.Tables.Unreported(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if unreported > 0 {
 		moving["outbox of the mail service"] = fmt.Sprintf("%d events not published", unreported)
 	}
-	for _, topic := range []string{c.pipeline.Topic(), c.pipeline.MailTopic()} {
+	for _, topic := range []string{c.parts.Topics.Events, c.parts.Topics.Mail} {
 		lag, _, err := faults.GroupLag(ctx, c.stack.Kafka().Brokers(), topic)
 		if err != nil {
 			return nil, err
@@ -540,14 +535,15 @@ func (c *variantInfra) inTransit(ctx context.Context) (map[string]string, error)
 	if len(moving) > 0 {
 		return moving, nil
 	}
-	queues, err := c.stack.RabbitMQ().Queues(ctx, c.pipeline.Vhost())
+	queues, err := c.stack.RabbitMQ().Queues(ctx, c.parts.Queues.Vhost)
 	if err != nil {
 		return nil, err
 	}
-	dead, err := c.pipeline.Dead(ctx)
+	dead, err := c.parts.Tables.Dead(ctx)
 	if err != nil {
 		return nil, err
 	}
+	dead += c.parts.Queues.Malformed() // each has a dead letter too
 	for _, q := range queues {
 		switch {
 		case strings.HasSuffix(q.Name, "dlq"):

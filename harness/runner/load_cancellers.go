@@ -20,7 +20,7 @@ func (env *Env) cancellers(id, domain string) []faults.Canceller {
 	}
 	b := Booking{ID: DrawUUID(r), Recipient: id + "@" + domain}
 	if env.System.SMS {
-		c.target.(notifier).BySMS(b.ID, PhoneNumber(0, r.IntN(1e7)), false)
+		env.Parts.Bookings.BySMS(b.ID, PhoneNumber(0, r.IntN(1e7)), false)
 	}
 	invoice := named("invoice", Notification{Kafka: true, OneBatch: true})
 	later := []Notification{

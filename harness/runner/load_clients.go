@@ -74,6 +74,7 @@ func (c Client) Operate(ctx context.Context, o evidence.Op, do func(ctx context.
 type Clients struct {
 	Client
 	target targets.Target
+	parts  targets.Parts
 	driver *loadgen.Driver
 
 	confirmed atomic.Int64
@@ -83,7 +84,7 @@ type Clients struct {
 // NewClients returns clients of t that pass each operation to record.
 func NewClients(t targets.Target, clock func() int64, record func(evidence.Record)) *Clients {
 	customer := Client{clock: clock, record: record, Calls: maxCalls, timeout: CallTimeout}
-	return &Clients{Client: customer, target: t, driver: &loadgen.Driver{Clock: clock}}
+	return &Clients{Client: customer, target: t, parts: targets.PartsOf(t), driver: &loadgen.Driver{Clock: clock}}
 }
 
 // Drive lets each customer confirm at the intended time, from the clock's reading at
@@ -113,7 +114,7 @@ func (c *Clients) Drive(ctx context.Context, start int64, bookings []Booking, en
 func (c *Clients) act(ctx context.Context, b Booking, intended int64) {
 	o := evidence.Op{Name: "confirm", Booking: b.ID, Key: c.target.Key(b.ID, 1), Recipient: b.Recipient, Intended: intended}
 	c.mistake(ctx, o)
-	if b.Overtaken && c.onTopic(ctx, b, func(ctx context.Context, t Changer) error { return t.CancelOvertakes(ctx, b.ID, b.Recipient) }) != nil {
+	if b.Overtaken && c.onTopic(ctx, b, func(ctx context.Context, t *targets.Topics) error { return t.CancelOvertakes(ctx, b.ID, b.Recipient) }) != nil {
 		return
 	}
 	if b.races() {
@@ -167,8 +168,8 @@ func (c *Clients) opOf(b Booking, do Deed, generation int) evidence.Op {
 
 // request makes one call, and notes as much of the answer as the target shows.
 func (c *Clients) request(ctx context.Context, o *evidence.Op) {
-	if t, ok := c.target.(targets.Answering); ok {
-		t.Request(ctx, o, targets.Way{})
+	if c.parts.Customer != nil {
+		c.parts.Customer.Request(ctx, o, targets.Way{})
 		return
 	}
 	switch Deed(o.Name) {
@@ -176,13 +177,6 @@ func (c *Clients) request(ctx context.Context, o *evidence.Op) {
 		o.Outcome = c.target.Confirm(ctx, o.Booking, o.Recipient)
 	case Cancel:
 		o.Outcome = c.target.Cancel(ctx, o.Booking)
-	case Reopen:
-		o.Outcome = c.target.(Changer).Reopen(ctx, o.Booking, o.Generation)
-	case Ask:
-		answer, err := c.target.(StatusReporter).ReportedStatus(ctx, o.Booking)
-		if o.Outcome, o.Answer = evidence.OpOK, answer; err != nil {
-			o.Outcome, o.Err = evidence.OpFail, err.Error()
-		}
 	}
 }
 
@@ -198,7 +192,7 @@ func (c *Clients) stepWith(ctx context.Context, request func(context.Context, *e
 	if do.isRequest() {
 		return c.Operate(ctx, c.opOf(b, do, generation), request)
 	}
-	return c.onTopic(ctx, b, func(ctx context.Context, t Changer) error {
+	return c.onTopic(ctx, b, func(ctx context.Context, t *targets.Topics) error {
 		switch do {
 		case CancelAgain:
 			return t.RepeatCancel(ctx, b.ID, 1)
@@ -210,11 +204,11 @@ func (c *Clients) stepWith(ctx context.Context, request func(context.Context, *e
 }
 
 // onTopic puts records on the topic that no customer makes. The history has them from the topic.
-func (c *Clients) onTopic(ctx context.Context, b Booking, do func(context.Context, Changer) error) error {
+func (c *Clients) onTopic(ctx context.Context, b Booking, do func(context.Context, *targets.Topics) error) error {
 	ctx, cancel := context.WithTimeout(ctx, topicTimeout)
 	defer cancel()
 	for n := range maxCalls {
-		err := do(ctx, c.target.(Changer))
+		err := do(ctx, c.parts.Topics)
 		if err == nil {
 			return nil
 		}
@@ -226,32 +220,18 @@ func (c *Clients) onTopic(ctx context.Context, b Booking, do func(context.Contex
 	return fmt.Errorf("the records of booking %s were not repeated", b.ID)
 }
 
-// StatusReporter is a target that tells customers what became of their email.
-type StatusReporter interface {
-	ReportedStatus(ctx context.Context, booking string) (string, error)
-}
-
-// Changer is a target whose bookings can be reopened, and whose events can be repeated.
-type Changer interface {
-	StatusReporter
-	Reopen(ctx context.Context, booking string, generation int) evidence.OpOutcome
-	RepeatCancel(ctx context.Context, booking string, generation int) error
-	RepeatConfirm(ctx context.Context, booking string, foreign bool) error
-	CancelOvertakes(ctx context.Context, booking, recipient string) error
-}
-
 // possible says why the target cannot serve the plan's customers.
-func possible(t targets.Target, plan Plan) error {
-	if err := possibleRaces(t, plan); err != nil {
+func (c *Clients) possible(plan Plan) error {
+	if err := c.possibleRaces(plan); err != nil || c.hasTopic() {
 		return err
 	}
-	if _, all := t.(Changer); all {
-		return nil
+	isImpossible := func(s Step) bool {
+		canAsk := s.Do == Ask && c.parts.Customer != nil
+		return s.Do != Confirm && s.Do != Cancel && !canAsk
 	}
-	_, reports := t.(StatusReporter)
 	for _, b := range plan.DuringFaults {
-		if b.Overtaken || slices.ContainsFunc(b.Then, func(s Step) bool { return s.Do != Confirm && s.Do != Cancel && (s.Do != Ask || !reports) }) {
-			return fmt.Errorf("customers of %s can only confirm and cancel", t.Name())
+		if b.Overtaken || slices.ContainsFunc(b.Then, isImpossible) {
+			return fmt.Errorf("customers of %s can only confirm and cancel", c.target.Name())
 		}
 	}
 	return nil
@@ -259,16 +239,13 @@ func possible(t targets.Target, plan Plan) error {
 
 // mistake makes an invalid request first, for some customers.
 func (c *Clients) mistake(ctx context.Context, o evidence.Op) {
-	target, ok := c.target.(interface {
-		Mistake(ctx context.Context, booking string) (made bool, outcome evidence.OpOutcome, why error)
-	})
-	if !ok {
+	if c.parts.Bookings == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	o.Name, o.Recipient, o.Call = "refusal", "", c.clock()
-	made, outcome, why := target.Mistake(ctx, o.Booking)
+	made, outcome, why := c.parts.Bookings.Mistake(ctx, o.Booking)
 	if !made {
 		return
 	}

@@ -14,13 +14,10 @@ import (
 	"mailproof/internal/sleep"
 )
 
-// campaigner is a target that takes campaigns; the pipeline is one.
+// campaigner takes campaigns, as [targets.Campaigns] does.
 type campaigner interface {
-	CampaignWhy(ctx context.Context, c targets.CampaignRequest) (targets.CampaignResult, evidence.OpOutcome, error)
-	StopCampaign(ctx context.Context, id string) evidence.OpOutcome
-	CampaignTotal(ctx context.Context, id string) (int, error)
-	CampaignKey(id, recipient string) string
-	Depths() *targets.Depths
+	Submit(ctx context.Context, c targets.CampaignRequest) (targets.CampaignResult, evidence.OpOutcome, error)
+	Stop(ctx context.Context, id string) evidence.OpOutcome
 }
 
 const (
@@ -32,7 +29,6 @@ const (
 // Marketing is the client of one campaign, and reads how many messages wait meanwhile.
 type Marketing struct {
 	env        *Env
-	Campaigner campaigner // nil: the target takes none
 	ID         string
 	Recipients []string
 	keys       []string
@@ -48,10 +44,6 @@ type Marketing struct {
 // addresses.
 func NewMarketing(env *Env, id, prefix string, n int) *Marketing {
 	m := &Marketing{env: env, ID: id, timeout: handOverTimeout, stopReading: func() {}}
-	m.Campaigner, _ = env.Target.(campaigner)
-	if m.Campaigner == nil {
-		return m
-	}
 	m.Recipients, m.keys = make([]string, n), make([]string, n)
 	for i := range n {
 		reader := fmt.Sprintf("%s%06d", prefix, i+1)
@@ -60,14 +52,14 @@ func NewMarketing(env *Env, id, prefix string, n int) *Marketing {
 		if to := targets.UnusualAddress(reader, i/20); i%20 == 19 && len(to) < 150 {
 			m.Recipients[i] = reachable(env.Variant, to)
 		}
-		m.keys[i] = m.Campaigner.CampaignKey(id, m.Recipients[i])
+		m.keys[i] = targets.CampaignKey(id, m.Recipients[i])
 	}
 	return m
 }
 
 // CheckTarget returns an error if the target takes no campaigns.
 func (m *Marketing) CheckTarget() error {
-	if m.Campaigner == nil {
+	if m.env.campaigns == nil {
 		return errors.New("the target takes no campaigns")
 	}
 	return nil
@@ -79,7 +71,7 @@ func (m *Marketing) HandOver(ctx context.Context, expires time.Time) (result tar
 	var why error
 	asked := evidence.Campaign{ID: m.ID, Recipients: m.Recipients, Keys: m.keys, ExpiresAt: expires, SendAfter: m.SendAfter}
 	err = m.operate(ctx, "campaign", asked, func(ctx context.Context, c *evidence.Campaign) (outcome evidence.OpOutcome) {
-		result, outcome, why = m.Campaigner.CampaignWhy(ctx, targets.CampaignRequest{ID: m.ID, ExpiresAt: expires, SendAfter: m.SendAfter, Recipients: m.paced(ctx)})
+		result, outcome, why = m.env.campaigns.Submit(ctx, targets.CampaignRequest{ID: m.ID, ExpiresAt: expires, SendAfter: m.SendAfter, Recipients: m.paced(ctx)})
 		c.New, c.Known = result.New, result.Known
 		return outcome
 	})
@@ -91,7 +83,7 @@ func (m *Marketing) HandOver(ctx context.Context, expires time.Time) (result tar
 
 func (m *Marketing) stop(ctx context.Context) error {
 	return m.operate(ctx, "stop", evidence.Campaign{ID: m.ID}, func(ctx context.Context, _ *evidence.Campaign) evidence.OpOutcome {
-		return m.Campaigner.StopCampaign(ctx, m.ID)
+		return m.env.campaigns.Stop(ctx, m.ID)
 	})
 }
 
@@ -123,7 +115,7 @@ func (m *Marketing) Delivered() (n int) {
 func (m *Marketing) readDepths(ctx context.Context) {
 	ctx, m.stopReading = context.WithCancel(context.WithoutCancel(ctx))
 	m.reading.Go(func() {
-		gauge := m.Campaigner.Depths()
+		gauge := m.env.Parts.Queues.Depths()
 		defer gauge.Close()
 		for sleep.For(ctx, depthEvery) {
 			depths, err := gauge.Read(ctx)
@@ -147,7 +139,7 @@ func (m *Marketing) DoneReading() {
 // Add adds a recipient to the campaign.
 func (m *Marketing) Add(to string) {
 	m.Recipients = append(m.Recipients, to)
-	m.keys = append(m.keys, m.Campaigner.CampaignKey(m.ID, to))
+	m.keys = append(m.keys, targets.CampaignKey(m.ID, to))
 }
 
 // paced yields the readers over m.pace, in a hundred steps.

@@ -98,10 +98,7 @@ func (c *Clients) otherWay(way evidence.Way) evidence.Way {
 	return evidence.BySQL
 }
 
-func (c *Clients) hasTopic() bool {
-	_, ok := c.target.(Changer)
-	return ok
-}
+func (c *Clients) hasTopic() bool { return c.parts.Topics != nil }
 
 // mostAttachment fits into a record of Kafka, also in base64.
 const mostAttachment = 512 << 10
@@ -126,19 +123,6 @@ func (n Notification) problem() error {
 		return errors.New("a mistake has one right answer only after a request by HTTP that does not expire and was not overtaken")
 	}
 	return cmp.Or(n.messageProblem(), n.transactionsProblem())
-}
-
-// requester is a target that other services can ask for messages.
-type requester interface {
-	Notify(ctx context.Context, o *evidence.Op, n targets.Notification)
-	NotifyWrongly(ctx context.Context, o *evidence.Op, n targets.Notification)
-}
-
-// notifier is a target that has unsubscribe links, and whose customers can have SMS.
-type notifier interface {
-	UseLink(ctx context.Context, o *evidence.Op, uri string, click bool)
-	BySMS(booking, phone string, noEmail bool)
-	AddSMS(o *evidence.Op)
 }
 
 // Request returns the request that begins now.
@@ -186,7 +170,7 @@ func (c *Clients) Notify(ctx context.Context, n Notification, booking string, in
 }
 
 func (c *Clients) notifyStep(ctx context.Context, n targets.Notification, do Deed, intended int64) error {
-	target := c.target.(requester)
+	target := c.parts.Requests
 	o := evidence.Op{Name: evidence.OpNotify, Key: n.DedupeKey(), Recipient: n.To, Terms: n.Terms, Intended: intended}
 	caller := c.clientFor(n.Transaction)
 	call := target.Notify
@@ -215,7 +199,7 @@ func (c *Clients) notifyStep(ctx context.Context, n targets.Notification, do Dee
 }
 
 // awaitKnown waits until the mail service has read the request, at most for [whenBound].
-func awaitKnown(ctx context.Context, target requester, n targets.Notification) {
+func awaitKnown(ctx context.Context, target *targets.Requests, n targets.Notification) {
 	ctx, cancel := context.WithTimeout(ctx, whenBound)
 	defer cancel()
 	for o := (evidence.Op{Name: string(Ask)}); o.Outcome != evidence.OpOK && sleep.For(ctx, RetryPause); {
@@ -230,28 +214,27 @@ func (b Booking) ReminderNotification() Notification {
 	return n
 }
 
-// wantsOwnMessages reports a plan that needs a [requester].
+// wantsOwnMessages reports a plan with messages beside the emails of its bookings.
 func (p Plan) wantsOwnMessages() bool {
 	return len(p.Notifications) > 0 || slices.ContainsFunc(p.DuringFaults, func(b Booking) bool { return b.Phone != "" || b.Reminder > 0 })
 }
 
 // announce tells the target which customers want an SMS.
-func (p Plan) announce(t targets.Target) error {
+func (c *Clients) announce(p Plan) error {
 	if !p.wantsOwnMessages() {
 		return nil
 	}
-	if _, ok := t.(requester); !ok {
-		return fmt.Errorf("%s sends only the emails of bookings", t.Name())
+	if c.parts.Requests == nil {
+		return fmt.Errorf("%s sends only the emails of bookings", c.target.Name())
 	}
 	for _, b := range p.DuringFaults {
 		if b.Phone == "" {
 			continue
 		}
-		target, ok := t.(notifier)
-		if !ok {
-			return fmt.Errorf("%s sends no SMS", t.Name())
+		if c.parts.Bookings == nil {
+			return fmt.Errorf("%s sends no SMS", c.target.Name())
 		}
-		target.BySMS(b.ID, b.Phone, b.NoEmail)
+		c.parts.Bookings.BySMS(b.ID, b.Phone, b.NoEmail)
 	}
 	return nil
 }

@@ -76,11 +76,10 @@ func DrawRace(r *rand.Rand, monolith bool) (steps []Step) {
 }
 
 // possibleRaces says why the plan's requests cannot race.
-func possibleRaces(t targets.Target, plan Plan) error {
-	_, answers := t.(targets.Answering)
+func (c *Clients) possibleRaces(plan Plan) error {
 	for _, b := range plan.DuringFaults {
-		if b.races() && !answers {
-			return fmt.Errorf("customers of %s cannot send requests together", t.Name())
+		if b.races() && c.parts.Customer == nil {
+			return fmt.Errorf("customers of %s cannot send requests together", c.target.Name())
 		}
 		if err := b.raceProblem(); err != nil {
 			return fmt.Errorf("customer %s: %w", b.Recipient, err)
@@ -109,7 +108,7 @@ func (b Booking) raceProblem() error {
 
 // race makes the requests of a customer who races, one round after the other.
 func (c *Clients) race(ctx context.Context, b Booking, intended int64) {
-	racer := racer{Clients: c, target: c.target.(targets.Answering), booking: b, generation: 1}
+	racer := racer{Clients: c, target: c.parts.Customer, booking: b, generation: 1}
 	if !racer.book(ctx) {
 		return
 	}

@@ -18,7 +18,17 @@ import (
 )
 
 // answeringTarget answers after a second. It refuses each confirmation, and reopens.
-type answeringTarget struct{ fakeTarget }
+type answeringTarget struct {
+	fakeTarget
+	targets.Answering
+}
+
+func answeredClients(clock func() int64, record func(evidence.Record)) *Clients {
+	target := &answeringTarget{}
+	c := NewClients(target, clock, record)
+	c.parts.Customer = target
+	return c
+}
 
 func (*answeringTarget) Book(context.Context, string, string) error { return nil }
 
@@ -41,7 +51,7 @@ func TestRequestsOfARoundAreOpenTogether(t *testing.T) {
 		var mu sync.Mutex
 		var made []string
 		start := time.Now()
-		c := NewClients(&answeringTarget{}, func() int64 { return int64(time.Since(start)) }, func(r evidence.Record) {
+		c := answeredClients(func() int64 { return int64(time.Since(start)) }, func(r evidence.Record) {
 			mu.Lock()
 			defer mu.Unlock()
 			made = append(made, fmt.Sprint(time.Duration(r.Op.Call), " ", r.Op.Name, " ", r.Op.Key))
@@ -57,7 +67,7 @@ func TestALateRequestNamesItsOwnGeneration(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var made []string
-		c := NewClients(&answeringTarget{}, func() int64 { return 0 }, func(r evidence.Record) {
+		c := answeredClients(func() int64 { return 0 }, func(r evidence.Record) {
 			made = append(made, fmt.Sprint(r.Op.Name, " ", r.Op.Generation))
 		})
 		c.act(t.Context(), Booking{ID: "b1", Then: []Step{{Do: Cancel}, {Do: Reopen}, {Do: Cancel}, {Do: Reopen, Generation: 1}}}, 0)
@@ -69,7 +79,7 @@ func TestEachChangeAfterAReopeningNamesItsGeneration(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var made []string
-		c := NewClients(&answeringTarget{}, func() int64 { return 0 }, func(r evidence.Record) {
+		c := answeredClients(func() int64 { return 0 }, func(r evidence.Record) {
 			made = append(made, fmt.Sprint(r.Op.Name, " ", r.Op.Generation))
 		})
 		c.act(t.Context(), Booking{ID: "b1", Then: []Step{{Do: Cancel}, {Do: Reopen}, {Do: Ask}, {Do: Cancel}, {Do: Reopen}, {Do: Cancel}}}, 0)
@@ -103,6 +113,6 @@ func TestDrawnCustomersRace(t *testing.T) {
 func TestRacesThatCannotBeRunAreRefused(t *testing.T) {
 	t.Parallel()
 	plan := Plan{DuringFaults: []Booking{{Then: []Step{{Do: Cancel, Together: true}, {Do: CancelAgain}}}}}
-	require.ErrorContains(t, possible(&fakeTarget{}, plan), "cannot send requests together")
-	require.ErrorContains(t, possible(&answeringTarget{}, plan), `not "cancel-again"`)
+	require.ErrorContains(t, NewClients(&fakeTarget{}, nil, nil).possible(plan), "cannot send requests together")
+	require.ErrorContains(t, answeredClients(nil, nil).possible(plan), `not "cancel-again"`)
 }

@@ -73,7 +73,7 @@ func (c *Clients) replace(ctx context.Context, old targets.Notification, with Re
 	o.Terms.Way = evidence.BySQL
 	kept := old
 	err := c.clientFor(n.Transaction).Operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
-		c.target.(requester).Notify(ctx, o, n)
+		c.parts.Requests.Notify(ctx, o, n)
 		if o.Replaces() {
 			kept = n
 		}

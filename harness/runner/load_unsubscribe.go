@@ -50,7 +50,7 @@ func (env *Env) unsubscribe(ctx context.Context, id string) (faults.Witness, err
 			left = append(left, Booking{ID: DrawUUID(draw), Recipient: r.address})
 		}
 		if err := env.Customer().Operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
-			env.Target.(notifier).UseLink(ctx, o, r.link, leaves)
+			env.Parts.Campaigns.UseLink(ctx, o, r.link, leaves)
 		}); err != nil {
 			return faults.Witness{}, err
 		}

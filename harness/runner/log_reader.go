@@ -47,10 +47,10 @@ func (c *variantInfra) startLogReader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	program := c.target.Binaries().Notifyd
+	program := c.parts.Services.Binaries.Notifyd
 	service := "notifyd-1"
 	if c.spec.System.Monolith {
-		program = c.target.Binaries().Monolithd
+		program = c.parts.Services.Binaries.Monolithd
 		service = "monolithd-1"
 	}
 	program, err = filepath.Abs(program)
@@ -64,7 +64,7 @@ func (c *variantInfra) startLogReader(ctx context.Context) error {
 	output := filepath.Join(dir, ReaderOutputFile)
 	process, err := c.stack.Guardian().Launch(ctx, guardian.Command{
 		Path: program, Args: []string{"unknown", "reconcile", "--postfix-log", filepath.Join(dir, maillogFile), "--follow", "--complete"},
-		Env: c.target.Environment(service), Stdout: output, Stderr: output,
+		Env: c.parts.Services.Environment(service), Stdout: output, Stderr: output,
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start the log reader: %w", err), file.current.Close())

@@ -167,7 +167,7 @@ func (x *variantRun) seed() uint64 { return cmp.Or(x.scenario.Seed, x.runner.See
 // refused: closing it returns the first such error.
 func (x *variantRun) record(r evidence.Record) {
 	if r.Op != nil && x.env != nil {
-		describe(x.env.Target, r.Op)
+		describe(x.env.Parts, r.Op)
 	}
 	_ = x.journal.Record(r)
 	x.states.saw(&r)
@@ -263,7 +263,7 @@ func (x *variantRun) planned() []string {
 }
 
 func (x *variantRun) phases(ctx context.Context) error {
-	if err := errors.Join(possible(x.env.Target, x.plan), x.plan.announce(x.env.Target)); err != nil {
+	if err := errors.Join(x.clients.possible(x.plan), x.clients.announce(x.plan)); err != nil {
 		return err
 	}
 	for _, p := range []struct {

@@ -5,6 +5,7 @@ import (
 
 	"mailproof/fakes/decode"
 	"mailproof/harness/evidence"
+	"mailproof/harness/targets"
 )
 
 // There may be 50,000 marketing emails. Those among the first attempts are read whole, and then one
@@ -38,26 +39,18 @@ func readEmail(a *evidence.Attempt, kept func(id int64) ([]byte, bool)) {
 	a.Parts = append(a.Parts, m.Problems...)
 }
 
-// describing is a target that says which whole email a request asks for.
-type describing interface {
-	Ticket(booking string) *evidence.Email
-}
-
 // describe adds to a request what its emails must be, as far as the target says that.
-func describe(target any, o *evidence.Op) {
-	if t, ok := target.(notifier); ok {
-		defer t.AddSMS(o)
-	}
-	if t, ok := target.(interface{ Offers(string) []evidence.Email }); ok && o.Name == "campaign" && o.Campaign != nil && o.Campaign.Emails == nil {
-		o.Campaign.Emails = t.Offers(o.Campaign.ID)
-	}
-	if o.Name != "confirm" && o.Name != "reopen" {
+func describe(target targets.Parts, o *evidence.Op) {
+	if target.Model == nil {
 		return
 	}
-	switch t := target.(type) {
-	case describing:
-		o.Email = t.Ticket(o.Booking)
-	case interface{ Contains(booking string) []string }:
-		o.Contains = t.Contains(o.Booking)
+	if o.Name == "campaign" && o.Campaign != nil && o.Campaign.Emails == nil {
+		o.Campaign.Emails = target.Model.Offers(o.Campaign.ID)
+	}
+	if o.Name == "confirm" || o.Name == "reopen" {
+		o.Email = target.Model.Ticket(o.Booking)
+	}
+	if target.Bookings != nil {
+		target.Bookings.AddSMS(o)
 	}
 }

@@ -16,18 +16,14 @@ import (
 	"mailproof/harness/targets"
 )
 
-// heldUpload is a system that accepts a campaign when the test says so.
+// heldUpload accepts a campaign when the test says so.
 type heldUpload struct {
-	targets.Target
-	campaigner
 	accept chan struct{}
 }
 
-func (heldUpload) CampaignKey(id, recipient string) string { return "campaign:" + id + ":" + recipient }
+func (heldUpload) Stop(context.Context, string) evidence.OpOutcome { return evidence.OpOK }
 
-func (heldUpload) StopCampaign(context.Context, string) evidence.OpOutcome { return evidence.OpOK }
-
-func (u heldUpload) CampaignWhy(context.Context, targets.CampaignRequest) (targets.CampaignResult, evidence.OpOutcome, error) {
+func (u heldUpload) Submit(context.Context, targets.CampaignRequest) (targets.CampaignResult, evidence.OpOutcome, error) {
 	<-u.accept
 	return targets.CampaignResult{}, evidence.OpOK, nil
 }
@@ -46,7 +42,7 @@ func TestCustomersBeginOnceTheWholeCampaignIsAccepted(t *testing.T) {
 		system := heldUpload{accept: make(chan struct{})}
 		mail := attemptFeed{attempts: make(chan ledger.Attempt)}
 		defer close(mail.attempts)
-		env := &Env{Target: system, Mail: mail, Stored: func() int { return 0 }}
+		env := &Env{campaigns: system, Mail: mail, Stored: func() int { return 0 }}
 		env.Record = func(evidence.Record) {}
 		campaign := newCampaignToEnd(env, Schedule{Marketing: 10})
 		injected := make(chan error, 1)
@@ -81,7 +77,7 @@ func TestTheMailServerSlowsDownOnlyWhileSendingKeepsUpWithTheUpload(t *testing.T
 		system := heldUpload{accept: make(chan struct{})}
 		mail := &ruleCount{attemptFeed: attemptFeed{attempts: make(chan ledger.Attempt)}}
 		defer close(mail.attempts)
-		env := &Env{Target: system, Mail: mail, Stored: func() int { return 0 }}
+		env := &Env{campaigns: system, Mail: mail, Stored: func() int { return 0 }}
 		env.Record = func(evidence.Record) {}
 		campaign := newCampaignToEnd(env, Schedule{Marketing: 10})
 		injected := make(chan error, 1)
@@ -104,7 +100,7 @@ func TestAFaultWaitsForItsShareOfTheCampaignOrOfTheBacklog(t *testing.T) {
 	t.Parallel()
 	for due, f := range map[int64]Scheduled{50: {Progress: 0.5}, 70: {Progress: 0.5, OfBacklog: true}} {
 		synctest.Test(t, func(t *testing.T) {
-			campaign := newCampaignToEnd(&Env{Target: heldUpload{}}, Schedule{Marketing: 100})
+			campaign := newCampaignToEnd(&Env{}, Schedule{Marketing: 100})
 			campaign.backlog = 60
 			campaign.stored.Store(due - 1)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -10,7 +10,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/targets"
 	"mailproof/internal/sleep"
 )
 
@@ -32,23 +31,23 @@ func (u users) BookAs(ctx context.Context, id, address string) {
 }
 
 func (u users) MalformedEvents(id string) (int, func(context.Context, int) error) {
-	topic := u.Target.(TopicTarget)
+	topics := u.Parts.Topics
 	records := MalformedRecords(u.Rand(id), BookingEvent())
 	return len(records), func(ctx context.Context, n int) error {
-		return topic.ProduceRecord(ctx, topic.Topic(), fmt.Sprint(n), records[n])
+		return topics.ProduceRecord(ctx, topics.Events, fmt.Sprint(n), records[n])
 	}
 }
 
 func (u users) MalformedMessages(id string) (int, func(context.Context, int) error) {
-	target := u.Target.(TopicTarget)
+	topics := u.Parts.Topics
 	r := u.Rand(id)
 	messages := MalformedMessages(r)
 	events := MalformedRecords(r, MailEvent())
 	return len(messages) + len(events), func(ctx context.Context, n int) error {
 		if n < len(messages) {
-			return target.PublishMalformed(ctx, messages[n])
+			return u.Parts.Queues.PublishMalformed(ctx, messages[n])
 		}
-		return target.ProduceRecord(ctx, target.MailTopic(), fmt.Sprint(n), events[n-len(messages)])
+		return topics.ProduceRecord(ctx, topics.Mail, fmt.Sprint(n), events[n-len(messages)])
 	}
 }
 
@@ -62,7 +61,7 @@ func (u users) OldEvent(ctx context.Context, n int) error {
 func (u users) ReplayDead(ctx context.Context) (faults.Witness, error) {
 	var replayed atomic.Int64
 	replay := func(perSecond float64) {
-		report, _ := u.Target.(Replayer).ReplayDead(ctx, ReplayAttempts, perSecond)
+		report, _ := u.Parts.Admin.ReplayDead(ctx, ReplayAttempts, perSecond)
 		replayed.Add(int64(report.Replayed))
 	}
 	var slow sync.WaitGroup
@@ -101,9 +100,3 @@ const (
 
 // ReplayAttempts is the number of further attempts of a replayed email.
 const ReplayAttempts = 2
-
-// Replayer is a target whose dead emails can be replayed; the pipeline is one.
-type Replayer interface {
-	DeadCount(ctx context.Context) (int, error)
-	ReplayDead(ctx context.Context, attempts int, rate float64) (targets.ReplayReport, error)
-}

@@ -12,13 +12,12 @@ import (
 // addSettings notes how the processes were really configured, whoever chose that: the scenario, the
 // harness or the command line.
 func (env *Env) addSettings(final *evidence.Final) {
-	target, ok := env.Target.(interface{ Environment(process string) []string })
-	if !ok {
+	if env.Parts.Services == nil {
 		return
 	}
 	variables := map[string]string{}
 	for _, p := range env.Target.Processes() {
-		for _, assignment := range target.Environment(p.Name()) {
+		for _, assignment := range env.Parts.Services.Environment(p.Name()) {
 			name, value, _ := strings.Cut(assignment, "=")
 			if env.System.Monolith || !strings.HasPrefix(name, "MONOLITHD_") {
 				variables[name] = value

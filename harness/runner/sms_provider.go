@@ -37,7 +37,9 @@ func (c *variantInfra) startSMS(cfg *targets.PipelineConfig) error {
 // toMailService passes a status callback on to a process that runs. One that fails is lost, as at Twilio.
 func (c *variantInfra) toMailService() http.Handler {
 	return &httputil.ReverseProxy{
-		Rewrite:      func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", c.pipeline.PublicAddr() },
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", c.parts.Services.PublicAddr()
+		},
 		Transport:    &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: CallTimeout},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 	}

@@ -36,9 +36,9 @@ func (h hook) aim(endpoint string) error {
 // passWebhooks lets the webhooks reach whichever mail service runs.
 func (c *variantInfra) passWebhooks() error {
 	webhooks, err := faults.StartWebhooks(c.server.(*resendapi.Server), func() (all []string) {
-		for _, p := range c.pipeline.Processes() {
+		for _, p := range c.parts.Services.Processes() {
 			if strings.HasPrefix(p.Name(), "notifyd-") {
-				all = append(all, c.pipeline.WebhookURL(p.Name()))
+				all = append(all, c.parts.Services.WebhookURL(p.Name()))
 			}
 		}
 		return slices.DeleteFunc(all, func(url string) bool { return url == "" })
@@ -69,7 +69,7 @@ func CallAPI(method, url string, body, into any) error {
 // passBounces lets the bounce emails reach the mail service, which has another port after each start.
 func (c *variantInfra) passBounces(opt *smtp.Options) error {
 	relay, err := faults.StartWebhooks(nil, func() []string {
-		if base, running := strings.CutSuffix(c.pipeline.WebhookURL("notifyd-1"), "/resend"); running {
+		if base, running := strings.CutSuffix(c.parts.Services.WebhookURL("notifyd-1"), "/resend"); running {
 			return []string{base + "/email"}
 		}
 		return nil

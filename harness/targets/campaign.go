@@ -10,12 +10,17 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/overdue"
 )
+
+// Campaigns is the marketer who submits and stops campaigns at notifyd, and the reader who unsubscribes.
+type Campaigns struct {
+	api   api
+	model *Model
+}
 
 // CampaignResult is what the mail service says of a call: Read emails were read,
 // New of them have a row since, Known had one before.
@@ -35,18 +40,18 @@ type CampaignRequest struct {
 	Process string
 }
 
-// CampaignWhy asks the mail service for one marketing email to each recipient, in
+// Submit asks the mail service for one marketing email to each recipient, in
 // one streamed call, and returns the reason of an outcome other than ok. It is
 // repeated by the caller after an unknown outcome, with the same recipients: each
 // gets one email per campaign. evidence.OpFail means that no email was accepted.
-func (p *Pipeline) CampaignWhy(ctx context.Context, c CampaignRequest) (CampaignResult, evidence.OpOutcome, error) {
-	addr := p.mailService(c.Process)
+func (m *Campaigns) Submit(ctx context.Context, c CampaignRequest) (CampaignResult, evidence.OpOutcome, error) {
+	addr := m.addr(c.Process)
 	if addr == "" {
 		return CampaignResult{}, evidence.OpFail, errors.New("no process of the mail service listens")
 	}
 	body, writer := io.Pipe()
 	written := make(chan struct{})
-	go func() { defer close(written); _ = writer.CloseWithError(writeLines(writer, c, p.offers(c.ID))) }()
+	go func() { defer close(written); _ = writer.CloseWithError(writeLines(writer, c, m.model.offers(c.ID))) }()
 	defer func() { _ = body.Close(); <-written }() // ends the writer when the answer came early
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/campaigns/"+url.PathEscape(c.ID)+"/mails?"+c.query(), body)
 	if err != nil {
@@ -98,7 +103,7 @@ func (c CampaignRequest) query() string {
 	return q.Encode()
 }
 
-// WriteCampaign writes the lines that [Pipeline.CampaignWhy] sends.
+// WriteCampaign writes the lines that [Campaigns.Submit] sends.
 func WriteCampaign(w io.Writer, c CampaignRequest) error { return writeLines(w, c, offers(c.ID)) }
 
 func writeLines(w io.Writer, c CampaignRequest, versions []offerData) error {
@@ -112,13 +117,13 @@ func writeLines(w io.Writer, c CampaignRequest, versions []offerData) error {
 	return out.Flush()
 }
 
-// StopCampaign sets the campaign's flag: what is not claimed yet is not sent.
-func (p *Pipeline) StopCampaign(ctx context.Context, id string) evidence.OpOutcome {
-	addr := p.mailService("")
+// Stop sets the campaign's flag: what is not claimed yet is not sent.
+func (m *Campaigns) Stop(ctx context.Context, id string) evidence.OpOutcome {
+	addr := m.addr("")
 	if addr == "" {
 		return evidence.OpFail
 	}
-	resp, err := p.campaignCall(ctx, http.MethodDelete, addr, id)
+	resp, err := campaignCall(ctx, http.MethodDelete, addr, id)
 	if err != nil {
 		if neverSent(err) {
 			return evidence.OpFail
@@ -132,9 +137,9 @@ func (p *Pipeline) StopCampaign(ctx context.Context, id string) evidence.OpOutco
 	return evidence.OpOK
 }
 
-// CampaignTotal is how many emails of a campaign the mail service has a row of.
-func (p *Pipeline) CampaignTotal(ctx context.Context, id string) (int, error) {
-	addr := p.mailService("")
+// Total is how many emails of a campaign the mail service has a row of.
+func (m *Campaigns) Total(ctx context.Context, id string) (int, error) {
+	addr := m.addr("")
 	if addr == "" {
 		return 0, errors.New("no process of the mail service listens")
 	}
@@ -144,7 +149,7 @@ func (p *Pipeline) CampaignTotal(ctx context.Context, id string) (int, error) {
 	return c.Total, wait.Ended(ctx, err)
 }
 
-func (p *Pipeline) campaignCall(ctx context.Context, method, addr, id string) (*http.Response, error) {
+func campaignCall(ctx context.Context, method, addr, id string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+addr+"/campaigns/"+url.PathEscape(id), nil)
 	if err != nil {
 		return nil, err
@@ -152,20 +157,25 @@ func (p *Pipeline) campaignCall(ctx context.Context, method, addr, id string) (*
 	return streaming().Do(req)
 }
 
-// mailService is where a mail process listens: the named one, else the first.
-func (p *Pipeline) mailService(process string) string {
+// addr is where a notifyd listens: the named one, else the first.
+func (m *Campaigns) addr(process string) string {
 	if process != "" {
-		return p.Addr(process)
+		return m.api.services.Addr(process)
 	}
-	for _, prog := range p.programs {
-		if strings.HasPrefix(prog.name, "notifyd") {
-			if addr := prog.addr(); addr != "" {
-				return addr
-			}
+	for _, addr := range m.api.services.addresses("notifyd") {
+		if listening := addr(); listening != "" {
+			return listening
 		}
 	}
 	return ""
 }
 
-// CampaignKey is the dedupe key of one recipient's email in a campaign.
-func (*Pipeline) CampaignKey(id, recipient string) string { return campaignKey(id, recipient) }
+// UseLink opens the path and query of a link to unsubscribe, as a proxy passes it on to the mail service. With
+// click it posts as a mail program does (RFC 8058); without, it only reads, as a scanner does.
+func (m *Campaigns) UseLink(ctx context.Context, o *evidence.Op, uri string, click bool) {
+	method, body := http.MethodGet, any(nil)
+	if click {
+		method, body = http.MethodPost, "List-Unsubscribe=One-Click"
+	}
+	m.api.call(ctx, o, method, m.api.services.PublicAddr(), uri, body)
+}

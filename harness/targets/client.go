@@ -27,11 +27,11 @@ type client struct {
 	turn atomic.Uint64   // rises each time a process did not answer
 }
 
-func newClient(to []func() string) *client {
-	return &client{to: to, http: &http.Client{
+func newHTTPClient() *http.Client {
+	return &http.Client{
 		Timeout:   requestTimeout,
 		Transport: &http.Transport{MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute},
-	}}
+	}
 }
 
 // answer is the outcome of one request, and the reason if it is not ok.

@@ -108,8 +108,8 @@ func TestConfirmWithoutABookingIsAFailure(t *testing.T) {
 		w.WriteHeader(http.StatusBadGateway)
 	}))
 	defer server.Close()
-	p := &Pipeline{bookings: newClient([]func() string{listeningAt(strings.TrimPrefix(server.URL, "http://"))})}
-	outcome, err := p.ConfirmWhy(t.Context(), "b", "a@example.test")
+	p := &Bookings{client: newClient([]func() string{listeningAt(strings.TrimPrefix(server.URL, "http://"))})}
+	outcome, err := p.Confirm(t.Context(), "b", "a@example.test")
 	require.Equal(t, evidence.OpFail, outcome)
 	require.ErrorContains(t, err, "502")
 }
@@ -150,3 +150,5 @@ func TestCountersSurviveARestart(t *testing.T) {
 	require.NoError(t, c.scrape(t.Context(), 2, addr))
 	require.Equal(t, map[string]float64{"x_total": 8}, c.sum())
 }
+
+func newClient(to []func() string) *client { return &client{http: newHTTPClient(), to: to} }

@@ -122,17 +122,6 @@ func offers(campaign string) (all []offerData) {
 	return all
 }
 
-// offers have no line break inside a paragraph if an earlier release may render them: it joins the lines.
-func (p *Pipeline) offers(campaign string) []offerData {
-	all := offers(campaign)
-	if p.cfg.Release != "" {
-		for i := range all {
-			all[i].Text = strings.ReplaceAll(all[i].Text, "paragraph\n", "paragraph ")
-		}
-	}
-	return all
-}
-
 // offerTo returns what one reader is offered.
 func offerTo(all []offerData, recipient string) offerData {
 	d := all[evidence.Version(recipient, len(all))]

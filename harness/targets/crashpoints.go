@@ -35,9 +35,6 @@ func (h Hit) String() string {
 	return fmt.Sprintf("process %d took %q at passage %d of %s", h.PID, h.Action, h.Passage, h.Point)
 }
 
-// CrashPoints of a process; nil when the pipeline was started without.
-func (p *Pipeline) CrashPoints(process string) *CrashPoints { return p.crash[process] }
-
 // maxHits is never reached, because a process acts once per order.
 const maxHits = 1024
 

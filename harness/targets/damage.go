@@ -82,7 +82,7 @@ func (d Desk) Damage(ctx context.Context, id string, change RejectedChange) (Dam
 		d = d.Bookings()
 	}
 	damage := Damage{d, strings.ReplaceAll(id, "-", "_")}
-	_, err := d.p.exec(ctx, d.db, fmt.Sprintf(damageSQL, damage.name, strings.ReplaceAll(change.row, "%s", "'"+id+"-%'"), change.on))
+	_, err := d.db.Exec(ctx, fmt.Sprintf(damageSQL, damage.name, strings.ReplaceAll(change.row, "%s", "'"+id+"-%'"), change.on))
 	return damage, err
 }
 
@@ -91,7 +91,7 @@ func (d Damage) Reason() string { return d.name + " is corrupted" }
 
 // Repair may be repeated.
 func (d Damage) Repair(ctx context.Context) error {
-	_, err := d.Desk.p.exec(ctx, d.Desk.db, fmt.Sprintf(repairSQL, d.name))
+	_, err := d.Desk.db.Exec(ctx, fmt.Sprintf(repairSQL, d.name))
 	return err
 }
 
@@ -109,7 +109,7 @@ func (d Damage) Parked(ctx context.Context) (int, error) {
 }
 
 func (d Damage) count(ctx context.Context, sql string, args ...any) (int, error) {
-	n, err := query(ctx, d.Desk.p.dbs[d.Desk.db], "damaged rows", sql, pgx.RowTo[int], args...)
+	n, err := query(ctx, d.Desk.db, "damaged rows", sql, pgx.RowTo[int], args...)
 	if err != nil {
 		return 0, err
 	}

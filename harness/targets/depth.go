@@ -11,13 +11,10 @@ import (
 // Depths reads the length of the main queues over a kept channel, cheaply enough for twice a
 // second. rabbitmqctl needs half a second of CPU time, and its figures may be five seconds old.
 type Depths struct {
-	pipeline *Pipeline
-	conn     *amqp091.Connection
-	channel  *amqp091.Channel
+	queues  *Queues
+	conn    *amqp091.Connection
+	channel *amqp091.Channel
 }
-
-// Depths makes a gauge of the run's main queues. It is for one goroutine.
-func (p *Pipeline) Depths() *Depths { return &Depths{pipeline: p} }
 
 // Read returns the number of emails whose messages wait for a consumer, by queue. Chunks count as full
 // ones, for the marketing queue. A queue whose leader did not answer is left out. An error says that the broker did not
@@ -39,7 +36,7 @@ func (d *Depths) Tickets() (int, error) {
 func (d *Depths) read(queues ...string) (map[string]int, error) {
 	if d.channel == nil {
 		var err error
-		if d.conn, d.channel, err = d.pipeline.channel(); err != nil {
+		if d.conn, d.channel, err = d.queues.channel(); err != nil {
 			return nil, fmt.Errorf("depths of the queues: %w", err)
 		}
 	}

@@ -1,7 +1,6 @@
 package targets
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"unicode"
@@ -91,16 +90,6 @@ func (e entered) values(booking string) []string {
 	return []string{booking, inOneLine(e.name), inOneLine(e.event), strings.Join(e.seats, " "), e.amount, e.currency}
 }
 
-// Ticket returns the email that the customer of a booking must get.
-func (p *Pipeline) Ticket(booking string) *evidence.Email {
-	return ticket("tickets@example.test", p.cfg.ResendURL == "", booking, p.cfg.FallbackLocale)
-}
-
-// Ticket returns the email that the customer of an order must get.
-func (m *Monolith) Ticket(order string) *evidence.Email {
-	return ticket("orders@example.test", m.p.cfg.ResendURL == "", order, m.p.cfg.FallbackLocale)
-}
-
 func ticket(from string, smtp bool, booking, fallback string) *evidence.Email {
 	e := enteredFor(booking)
 	w := wordingOf(localeShown(e.locale, fallback))
@@ -119,22 +108,9 @@ func ticket(from string, smtp bool, booking, fallback string) *evidence.Email {
 	return &m
 }
 
-// Offers returns the versions of a campaign's email: see [evidence.Version].
-func (p *Pipeline) Offers(campaign string) (all []evidence.Email) {
-	signature := evidence.TheSignature
-	if p.cfg.Release != "" {
-		signature = evidence.AnySignature
-	}
-	for _, d := range p.offers(campaign) {
-		d.Locale = localeShown(d.Locale, p.cfg.FallbackLocale)
-		all = append(all, offer(p.cfg.ResendURL == "", signature, d))
-	}
-	return all
-}
-
 func offer(smtp bool, signature string, d offerData) evidence.Email {
 	unsubscribe := "https://example.test/unsubscribe?key=" + evidence.TheKeyInURL + signature
-	w, m := wordingOf(d.Locale), envelope("tickets@example.test", smtp, d.Name, d.Headline)
+	w, m := wordingOf(d.Locale), envelope(ticketsSender, smtp, d.Name, d.Headline)
 	m.Headers["List-Unsubscribe"], m.Headers["List-Unsubscribe-Post"] = "<"+unsubscribe+">", "List-Unsubscribe=One-Click"
 	m.Template = offerTemplate
 	m.Values = []string{inOneLine(d.Name), inOneLine(d.Headline), inOneLine(d.Text), d.Link}
@@ -177,15 +153,4 @@ func envelope(from string, smtp bool, name, subject string) evidence.Email {
 		m.Headers["To"] = strings.ReplaceAll(shown(name), `\`, "/") + " <" + evidence.TheRecipient + ">"
 	}
 	return m
-}
-
-// Contains returns the words that the email of a booking must contain. [Pipeline.Ticket] has all of it.
-func (p *Pipeline) Contains(booking string) []string {
-	e := enteredFor(booking)
-	w := wordingOf(e.locale)
-	words := []string{booking, w.hello, cmp.Or(shown(e.name), booking)}
-	for _, line := range w.details(e) {
-		words = append(words, line[1])
-	}
-	return words
 }

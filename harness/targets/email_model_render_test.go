@@ -78,6 +78,6 @@ func TestModelOfOffersAgreesWithTheRenderer(t *testing.T) {
 func TestEarlierReleasesGetNoLineBreakInsideAParagraph(t *testing.T) {
 	t.Parallel()
 	broken := func(d offerData) bool { return regexp.MustCompile(`\S\r?\n\S`).MatchString(d.Text) }
-	require.True(t, slices.ContainsFunc((&Pipeline{}).offers("spring"), broken))
-	require.False(t, slices.ContainsFunc((&Pipeline{cfg: PipelineConfig{Release: firstRelease}}).offers("spring"), broken))
+	require.True(t, slices.ContainsFunc(modelOf(PipelineConfig{}).offers("spring"), broken))
+	require.False(t, slices.ContainsFunc(modelOf(PipelineConfig{Release: firstRelease}).offers("spring"), broken))
 }

@@ -1,12 +1,8 @@
 package targets
 
 import (
-	"context"
-	"net/http"
 	"slices"
 	"strings"
-
-	"mailproof/harness/evidence"
 )
 
 // Setting returns a variable of the process, by its name without the prefix.
@@ -29,11 +25,4 @@ func (p *program) Set(name, value string) {
 func (p *program) variable(name string) string {
 	service, _, _ := strings.Cut(p.name, "-")
 	return strings.ToUpper(service) + "_" + name
-}
-
-// Remind asks notifyd or monolithd over HTTP for the reminder of a booking, and writes the answer into o.
-func (d Desk) Remind(ctx context.Context, o *evidence.Op, n Notification) {
-	o.Email = d.p.notification(n)
-	o.Terms.Reminds = d.p.Key(n.Booking, 1)
-	d.p.call(ctx, o, http.MethodPost, d.p.nextOf(d.Service, (*program).addr), "/notifications", n.request())
 }

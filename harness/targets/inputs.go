@@ -1,13 +1,10 @@
 package targets
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
 	"strings"
-
-	"mailproof/harness/evidence"
 )
 
 // One in oneIn customers has an unusual text, one an unusual address, and one first makes an
@@ -86,26 +83,4 @@ func drawOf(booking, purpose string) int {
 func mistakeOf(booking string) (m mistake, made bool) {
 	n := drawOf(booking, "mistake")
 	return mistakes()[n/oneIn%len(mistakes())], n%oneIn == 0
-}
-
-// Mistake makes the request that must be refused, if this customer makes one. The outcome is ok when
-// the answer says what is wrong.
-func (p *Pipeline) Mistake(ctx context.Context, booking string) (made bool, outcome evidence.OpOutcome, why error) {
-	m, made := mistakeOf(booking)
-	if !made {
-		return false, "", nil
-	}
-	request := requestOf(booking, "guest@customers.test")
-	request[m.field] = m.value
-	a := p.bookings.post(ctx, "/bookings", request)
-	switch {
-	case a.outcome == evidence.OpOK:
-		return true, evidence.OpFail, fmt.Errorf("%s %.40q was accepted", m.field, fmt.Sprint(m.value))
-	case a.status == 0 || a.outcome == evidence.OpUnknown,
-		strings.Contains(a.err.Error(), "too many requests at once"): // the request was not read
-		return true, evidence.OpUnknown, a.err
-	case a.status >= 500 || !strings.Contains(a.err.Error(), m.named):
-		return true, evidence.OpFail, fmt.Errorf("%s %.40q got %w, which does not name %s", m.field, fmt.Sprint(m.value), a.err, m.named)
-	}
-	return true, evidence.OpOK, nil
 }

@@ -29,8 +29,8 @@ func TestOnlyAMistakeThatWasReadIsEvaluated(t *testing.T) {
 			_, _ = fmt.Fprintf(w, `{"error":{"code":"unavailable","message":%q}}`, message) // the client may be gone
 		}))
 		defer server.Close()
-		p := &Pipeline{bookings: newClient([]func() string{listeningAt(strings.TrimPrefix(server.URL, "http://"))})}
-		defer p.bookings.http.CloseIdleConnections()
+		p := &Bookings{client: newClient([]func() string{listeningAt(strings.TrimPrefix(server.URL, "http://"))})}
+		defer p.client.http.CloseIdleConnections()
 		made, outcome, why := p.Mistake(t.Context(), fmt.Sprint("b", n))
 		require.True(t, made)
 		require.Equal(t, want, outcome, "%v", why)

@@ -18,9 +18,9 @@ func ticketKey(booking string, generation int) string {
 	return "ticket:" + booking
 }
 
-// campaignKey is the dedupe key of one recipient's email. Addresses that differ only in case, or in the white space
+// CampaignKey is the dedupe key of one recipient's email. Addresses that differ only in case, or in the white space
 // around them, belong to one recipient.
-func campaignKey(campaign, recipient string) string {
+func CampaignKey(campaign, recipient string) string {
 	sum := sha256.Sum256([]byte(strings.ToLower(strings.TrimSpace(recipient))))
 	return fmt.Sprintf("campaign:%s:%x", campaign, sum[:16])
 }

@@ -14,9 +14,9 @@ func TestEachOwedEmailHasItsOwnKey(t *testing.T) {
 	// printf ann@example.test | sha256sum
 	const ann = "campaign:spring:eff90234b5c0d7bb3000e7e2faa01214"
 	for _, spelling := range []string{"ann@example.test", " Ann@EXAMPLE.test\t"} {
-		require.Equal(t, ann, campaignKey("spring", spelling))
+		require.Equal(t, ann, CampaignKey("spring", spelling))
 	}
-	require.NotEqual(t, ann, campaignKey("spring", "ann+1@example.test"))
+	require.NotEqual(t, ann, CampaignKey("spring", "ann+1@example.test"))
 }
 
 func TestARetryQueueIsNamedAfterItsDelay(t *testing.T) {

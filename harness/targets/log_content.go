@@ -2,9 +2,14 @@ package targets
 
 import (
 	"encoding/base64"
+	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+
+	"mailproof/harness/evidence"
 )
 
 // contentPhrases occur in the run's emails and SMS, and in nothing that a service has a reason to log. They are short,
@@ -45,4 +50,40 @@ func contentIn(line string) string {
 		line = line[:excerpt] + " … " + line[at:]
 	}
 	return strings.ToValidUTF8(line[:min(len(line), 2*excerpt)], "")
+}
+
+// addressPattern finds phone numbers and email addresses in a log line, whatever stands around them.
+var addressPattern = regexp.MustCompile(`\+\d{7,15}\b|[^\s<>()\[\]",;:=@\\]+@[^\s<>()\[\]",;:@\\]+`)
+
+// maxQuoted lines of a log are kept of each kind.
+const maxQuoted = 5
+
+// readLogs looks for panics, for the addresses of the run's recipients, and for the content of their
+// messages in the log of each process.
+func readLogs(programs []*program, rows []evidence.MailState) ([]evidence.Log, error) {
+	recipients := map[string]bool{}
+	for _, r := range rows {
+		recipients[strings.ToLower(r.Recipient)] = true
+	}
+	var logs []evidence.Log
+	for _, prog := range programs {
+		body, err := os.ReadFile(prog.Log())
+		if err != nil {
+			return logs, fmt.Errorf("log of %s: %w", prog.name, err)
+		}
+		log := evidence.Log{Process: prog.name}
+		log.Panics, log.PanicEntries = panicsIn(string(body))
+		for line := range strings.Lines(string(body)) {
+			log.Lines++
+			if excerpt := contentIn(line); excerpt != "" && len(log.Content) < maxQuoted {
+				log.Content = append(log.Content, excerpt)
+			}
+			named := slices.ContainsFunc(addressPattern.FindAllString(line, -1), func(a string) bool { return recipients[strings.ToLower(a)] })
+			if named && len(log.Addresses) < maxQuoted {
+				log.Addresses = append(log.Addresses, line)
+			}
+		}
+		logs = append(logs, log)
+	}
+	return logs, nil
 }

@@ -27,7 +27,7 @@ func TestContentIsFoundInALogHoweverItIsEncoded(t *testing.T) {
 
 func TestEachContentPhraseOccursInAMessage(t *testing.T) {
 	t.Parallel()
-	var p Pipeline
+	p := modelOf(PipelineConfig{})
 	messages := fmt.Sprint(p.Offers("c"))
 	for i := range 100 {
 		id := fmt.Sprint("b", i)

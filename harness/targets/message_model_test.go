@@ -32,18 +32,18 @@ func TestModelOfNotificationsAgreesWithWhatEachServerKeeps(t *testing.T) {
 	defer func() { require.NoError(t, server.Close()) }()
 	overSMTP, err := mail.NewSMTPSender(mail.SMTPConfig{Addr: server.Addr(), Names: []string{"test"}})
 	require.NoError(t, err)
-	requireNotifications(t, &Pipeline{}, renderer.Render, overSMTP, server.Fake, server.Mail)
+	requireNotifications(t, modelOf(PipelineConfig{}), renderer.Render, overSMTP, server.Fake, server.Mail)
 
 	api, err := resendapi.Start(resendapi.Options{})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, api.Close()) }()
 	overHTTP, err := mail.NewResendSender(mail.ResendConfig{URL: api.URL, APIKey: "re_test", UserAgents: []string{"test"}})
 	require.NoError(t, err)
-	requireNotifications(t, &Pipeline{cfg: PipelineConfig{ResendURL: api.URL}}, renderer.RenderResend, overHTTP, api.Fake, api.Mail)
+	requireNotifications(t, modelOf(PipelineConfig{ResendURL: api.URL}), renderer.RenderResend, overHTTP, api.Fake, api.Mail)
 }
 
 func requireNotifications(
-	t *testing.T, p *Pipeline, render func(mail.Rendering) (mail.Message, error), sender mail.EmailSender, fake *base.Fake, kept func(int64) ([]byte, bool),
+	t *testing.T, p *Model, render func(mail.Rendering) (mail.Message, error), sender mail.EmailSender, fake *base.Fake, kept func(int64) ([]byte, bool),
 ) {
 	defer func() { require.NoError(t, sender.Close()) }()
 	for i := range 200 {
@@ -73,3 +73,5 @@ func requireNotifications(
 		require.Equal(t, want.HTML != nil, got.HasHTML)
 	}
 }
+
+func modelOf(cfg PipelineConfig) *Model { return newModel(cfg, ticketsSender) }

@@ -48,7 +48,7 @@ func TestDashboardAndRulesNameWhatIsExported(t *testing.T) {
 	require.Eventually(t, func() bool {
 		exported = samples{}
 		for _, process := range []string{"bookingd-1", "notifyd-1"} {
-			exported.scrape(t, p.Addr(process))
+			exported.scrape(t, p.Services.Addr(process))
 		}
 		return exported.has("notifyd_kafka_lag_events") && exported.has("notifyd_queue_messages") && exported.has("notifyd_mails_due") &&
 			exported.has("booking_mail_events_lag") && exported.has("notifyd_provider_in_use") && exported.has("notifyd_log_reader_failing") &&
@@ -56,7 +56,7 @@ func TestDashboardAndRulesNameWhatIsExported(t *testing.T) {
 	}, time.Minute, 200*time.Millisecond)
 	confirm(t, p, 1) // requests are counted by what was asked for
 	settle(t, p)
-	exported.scrape(t, p.Addr("bookingd-1"))
+	exported.scrape(t, p.Services.Addr("bookingd-1"))
 
 	for where, query := range queries {
 		for _, problem := range exported.problems(t, query) {

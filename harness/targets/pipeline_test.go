@@ -93,7 +93,7 @@ func confirm(t *testing.T, p *targets.Pipeline, n int) []string {
 	keys := make([]string, n)
 	for i := range n {
 		id := fmt.Sprintf("b%d", i)
-		outcome, err := p.ConfirmWhy(t.Context(), id, fmt.Sprintf("guest%d@example.test", i))
+		outcome, err := p.Bookings.Confirm(t.Context(), id, fmt.Sprintf("guest%d@example.test", i))
 		require.NoError(t, err)
 		require.Equal(t, evidence.OpOK, outcome)
 		keys[i] = p.Key(id, 1)

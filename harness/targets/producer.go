@@ -12,6 +12,7 @@ import (
 type sharedProducer struct {
 	mu     sync.Mutex
 	client *kgo.Client
+	closed bool
 }
 
 func (s *sharedProducer) get(brokers []string) (*kgo.Client, error) {
@@ -33,7 +34,8 @@ func (s *sharedProducer) get(brokers []string) (*kgo.Client, error) {
 func (s *sharedProducer) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.client != nil {
+	if s.client != nil && !s.closed {
 		s.client.Close()
+		s.closed = true
 	}
 }

@@ -142,25 +142,3 @@ func reasons(status int, body []byte) string {
 	}
 	return strings.Join(why, "; ")
 }
-
-// Unready says of each process that runs why it is not ready, as of its last
-// answer; it is empty when all are. Only a pipeline with WatchReadiness knows.
-func (p *Pipeline) Unready() map[string]string {
-	out := map[string]string{}
-	if p.readiness == nil {
-		return out
-	}
-	p.readiness.mu.Lock()
-	defer p.readiness.mu.Unlock()
-	for _, prog := range p.programs {
-		switch pid, last := prog.PID(), p.readiness.last[prog.name]; {
-		case pid == 0:
-			out[prog.name] = "it does not run"
-		case last.pid != pid:
-			out[prog.name] = "it has not responded yet"
-		case last.why != "":
-			out[prog.name] = last.why
-		}
-	}
-	return out
-}

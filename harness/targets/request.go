@@ -4,19 +4,25 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"mailproof/harness/evidence"
 )
 
-// Answering is a [Target] whose answers show the state of the booking. Only its customers can
-// send requests that race.
+// Answering is the customer of a system whose answers show the state of the booking. Only such
+// customers can send requests that race.
 type Answering interface {
 	// Book prepares a booking, so that its confirmation is a single request. No email follows.
 	Book(ctx context.Context, booking, recipient string) error
 	// Request sends the confirm, cancel, reopen or ask that o describes, and writes the outcome and
 	// the answer into o.
 	Request(ctx context.Context, o *evidence.Op, way Way)
+	// ReportedStatus is what the system says about the email of a booking.
+	ReportedStatus(ctx context.Context, booking string) (string, error)
 }
 
 // Way says how a request is sent.
@@ -24,50 +30,6 @@ type Way struct {
 	Booked bool // [Answering.Book] has succeeded
 	// Process is 0 for the process that all requests go to, 1 for the next one, and so on.
 	Process int
-}
-
-var (
-	_ Answering = (*Pipeline)(nil)
-	_ Answering = (*Monolith)(nil)
-)
-
-// Request implements [Answering].
-func (p *Pipeline) Request(ctx context.Context, o *evidence.Op, way Way) {
-	path := "/bookings/" + o.Booking
-	if o.Name == "ask" {
-		p.bookings.send(ctx, way.Process, http.MethodGet, path, nil).into(o)
-		if o.Saw != nil && o.Saw.Generation > 0 { // the answer is about the latest email
-			o.Key = ticketKey(o.Booking, o.Saw.Generation)
-		}
-		return
-	}
-	if o.Name == "confirm" && !way.Booked {
-		if err := p.Book(ctx, o.Booking, o.Recipient); err != nil {
-			o.Outcome, o.Err = evidence.OpFail, err.Error()
-			return
-		}
-	}
-	body := map[string]any{}
-	if o.Generation > 0 {
-		body["generation"] = o.Generation
-	}
-	p.bookings.send(ctx, way.Process, http.MethodPost, path+"/"+o.Name, body).into(o)
-}
-
-// Book does nothing: one request places an order.
-func (*Monolith) Book(context.Context, string, string) error { return nil }
-
-// Request implements [Answering].
-func (m *Monolith) Request(ctx context.Context, o *evidence.Op, way Way) {
-	method, path, body := http.MethodPost, "/orders/"+o.Booking+"/"+o.Name, any(map[string]any{})
-	switch o.Name {
-	case "confirm":
-		path = "/orders"
-		body = requestOf(o.Booking, o.Recipient)
-	case "ask":
-		method, path, body = http.MethodGet, "/orders/"+o.Booking, nil
-	}
-	m.p.bookings.send(ctx, way.Process, method, path, body).into(o)
 }
 
 // into writes the answer of bookingd or monolithd into o.
@@ -92,4 +54,31 @@ func (a answer) into(o *evidence.Op) {
 	if a.err != nil {
 		o.Err = a.err.Error()
 	}
+}
+
+// reportedAtOnce limits the parallel requests to the booking service.
+const reportedAtOnce = 8
+
+// reported asks the system what it says of the ticket of each booking. ask returns that
+// by the key of each channel.
+func reported(ctx context.Context, rows []evidence.MailState, ask func(ctx context.Context, booking string) (map[string]string, error)) (map[string]string, error) {
+	var mu sync.Mutex
+	all := map[string]string{}
+	asked := map[string]bool{}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(reportedAtOnce)
+	for _, row := range rows {
+		if row.Booking == "" || asked[row.Booking] {
+			continue
+		}
+		asked[row.Booking] = true
+		group.Go(func() error {
+			statuses, err := ask(ctx, row.Booking)
+			mu.Lock()
+			defer mu.Unlock()
+			maps.Copy(all, statuses)
+			return err
+		})
+	}
+	return all, group.Wait()
 }

@@ -2,10 +2,7 @@ package targets
 
 import (
 	"context"
-	"fmt"
 	"sync"
-
-	"github.com/jackc/pgx/v5"
 )
 
 // Schemas keeps a migrated and empty copy of each service's database, so that only the first pipeline runs the
@@ -28,7 +25,7 @@ func (s *Schemas) kept() string {
 func templateName(service, pipeline string) string { return "migrated_" + service + "_" + pipeline }
 
 // keep copies the databases of a pipeline that has just migrated them, unless there are copies already.
-func (s *Schemas) keep(ctx context.Context, p *Pipeline) error {
+func (s *Schemas) keep(ctx context.Context, own *allocation) error {
 	if s == nil {
 		return nil
 	}
@@ -37,24 +34,11 @@ func (s *Schemas) keep(ctx context.Context, p *Pipeline) error {
 	if s.source != "" {
 		return nil
 	}
-	for service := range p.dbs {
-		if err := p.copyDatabase(ctx, p.database(service), templateName(service, p.cfg.Name)); err != nil {
+	for service := range own.pools {
+		if err := own.copyDatabase(ctx, databaseName(own.run, service), templateName(service, own.run)); err != nil {
 			return err
 		}
 	}
-	s.source = p.cfg.Name
-	return nil
-}
-
-// copyDatabase needs a source to which nobody is connected.
-func (p *Pipeline) copyDatabase(ctx context.Context, from, to string) error {
-	conn, err := pgx.Connect(ctx, p.cfg.Stack.Postgres().URL("postgres"))
-	if err != nil {
-		return fmt.Errorf("copy database %s: %w", from, err)
-	}
-	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // nothing is buffered
-	if _, err := conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{to}.Sanitize()+" TEMPLATE "+pgx.Identifier{from}.Sanitize()); err != nil {
-		return fmt.Errorf("copy database %s: %w", from, err)
-	}
+	s.source = own.run
 	return nil
 }

@@ -1,7 +1,7 @@
 // Package targets starts the systems that can be tested, makes requests as their
 // customers do, and reads the state that they leave. [Pipeline] is mailproof's own
 // notification system (bookingd and notifyd). Another system, in any language, takes
-// its place by implementing [Target].
+// its place by implementing [Target]. [Parts] lists what else the harness can do with its own systems.
 //
 // Every process can be killed, paused and restarted, and ends with the harness.
 //
@@ -35,6 +35,35 @@ type Target interface {
 	Databases() []Database
 	// Stop ends the processes and removes what Start made.
 	Stop(ctx context.Context) error
+}
+
+// Parts are the ways to reach one of mailproof's own systems, beyond what every [Target] offers.
+type Parts struct {
+	Services *Services
+	Tables   *Tables
+	Model    *Model
+	Customer Answering
+	Requests *Requests
+	Desk     Desk
+
+	// These are nil for monolithd.
+	Bookings  *Bookings
+	Outbox    *Outbox
+	Topics    *Topics
+	Queues    *Queues
+	Campaigns *Campaigns
+	Admin     *Admin
+}
+
+// PartsOf returns the parts of a [Pipeline] or a [Monolith]. Any other target has none.
+func PartsOf(t Target) Parts {
+	switch t := t.(type) {
+	case *Pipeline:
+		return t.Parts
+	case *Monolith:
+		return t.Parts
+	}
+	return Parts{}
 }
 
 // Database is one database of the system and the tables whose changes count.

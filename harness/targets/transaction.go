@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"mailproof/harness/evidence"
@@ -26,43 +25,13 @@ type Transaction struct {
 const shopConnections = 20
 
 // openShop returns the connections of an application that shares monolithd's database. They pass no proxy.
-func (p *Pipeline) openShop(ctx context.Context) (*pgxpool.Pool, error) {
-	cfg, err := pgxpool.ParseConfig(p.databaseURL(monolithDB))
+func openShop(ctx context.Context, url string) (*pgxpool.Pool, error) {
+	cfg, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		return nil, err
 	}
 	cfg.MaxConns = shopConnections
 	return pgxpool.NewWithConfig(ctx, cfg)
-}
-
-// Notify is [Pipeline.Notify], and also has the way [evidence.BySQL] and the operation [evidence.OpReplace].
-func (m *Monolith) Notify(ctx context.Context, o *evidence.Op, n Notification) {
-	if o.Terms.Way != evidence.BySQL {
-		m.p.Notify(ctx, o, n)
-		return
-	}
-	if o.Name == evidence.OpNotify || o.Name == evidence.OpReplace {
-		o.Email = m.p.notification(n)
-	}
-	answer, err := m.transact(ctx, o.Name, n)
-	if err == nil {
-		o.Outcome = evidence.OpOK
-		o.Answer = answer
-		return
-	}
-	o.Outcome = evidence.OpFail
-	o.Err = err.Error()
-	o.RolledBack = errors.Is(err, errRolledBack)
-	if errors.Is(err, errCommit) {
-		o.Outcome = evidence.OpUnknown
-	} else if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
-		o.Code = refusalCodes[refusal.Code]
-	}
-}
-
-// NotifyWrongly is [Pipeline.NotifyWrongly].
-func (m *Monolith) NotifyWrongly(ctx context.Context, o *evidence.Op, n Notification) {
-	m.p.NotifyWrongly(ctx, o, n)
 }
 
 var (
@@ -74,8 +43,8 @@ var (
 )
 
 // transact makes one call in a transaction of its own. Only after errCommit may a failed one have taken effect.
-func (m *Monolith) transact(ctx context.Context, op string, n Notification) (answer string, err error) {
-	tx, err := m.shop.Begin(ctx)
+func transact(ctx context.Context, shop *pgxpool.Pool, op string, n Notification) (answer string, err error) {
+	tx, err := shop.Begin(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -63,17 +63,17 @@ type version struct {
 }
 
 // versionsOf returns today's version of a process, and the one that runs at the start.
-func (p *Pipeline) versionsOf(ctx context.Context, kind, path string, env map[string]string) (today, first version, err error) {
+func (c PipelineConfig) versionsOf(ctx context.Context, kind, path string, env map[string]string) (today, first version, err error) {
 	withOverrides := func(path string, env map[string]string) (version, error) {
-		p.override(env, strings.ToUpper(kind)+"_")
+		c.override(env, strings.ToUpper(kind)+"_")
 		path, err := filepath.Abs(path)
 		return version{path, environ(env)}, err
 	}
 	today, err = withOverrides(path, maps.Clone(env))
-	if err != nil || p.cfg.Release == "" {
+	if err != nil || c.Release == "" {
 		return today, today, err
 	}
-	released, err := BuildRelease(ctx, p.cfg.Release)
+	released, err := BuildRelease(ctx, c.Release)
 	if err != nil {
 		return today, first, err
 	}
@@ -81,40 +81,8 @@ func (p *Pipeline) versionsOf(ctx context.Context, kind, path string, env map[st
 	if kind == "bookingd" {
 		path = released.Bookingd
 	}
-	first, err = withOverrides(path, asInRelease(env, kind, p.cfg.Release))
+	first, err = withOverrides(path, asInRelease(env, kind, c.Release))
 	return today, first, err
-}
-
-// Migrate runs today's "bookingd migrate" and "notifyd migrate", whichever programs the processes run.
-func (p *Pipeline) Migrate(ctx context.Context) error {
-	for _, process := range []string{"bookingd-1", "notifyd-1"} {
-		prog, err := p.named(process)
-		if err != nil {
-			return err
-		}
-		if err := p.migrateWith(ctx, prog, prog.today); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Upgrade gives a process today's program and settings from its next start on.
-func (p *Pipeline) Upgrade(process string) error {
-	prog, err := p.named(process)
-	if err != nil {
-		return err
-	}
-	return prog.switchTo(prog.today)
-}
-
-// RollBack gives a process the program and the settings of [PipelineConfig.Release] from its next start on.
-func (p *Pipeline) RollBack(process string) error {
-	prog, err := p.named(process)
-	if err != nil {
-		return err
-	}
-	return prog.switchTo(prog.first)
 }
 
 func (p *program) switchTo(v version) error {
@@ -124,12 +92,4 @@ func (p *program) switchTo(v version) error {
 	p.command.Path = v.path
 	p.command.Env = v.env
 	return nil
-}
-
-func (p *Pipeline) named(process string) (*program, error) {
-	i := slices.IndexFunc(p.programs, func(prog *program) bool { return prog.name == process })
-	if i < 0 {
-		return nil, fmt.Errorf("there is no process %s", process)
-	}
-	return p.programs[i], nil
 }

@@ -3,10 +3,6 @@ package targets
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
-	"slices"
-
-	"mailproof/harness/evidence"
 )
 
 // UserMessage is what a [Notification] says with a template of the user. Its fields are those of the request in
@@ -25,22 +21,6 @@ type Attachment struct {
 	Content     []byte `json:"content"`
 	ContentType string `json:"content_type,omitempty"`
 	ContentID   string `json:"content_id,omitempty"`
-}
-
-// userMessage returns what is known of a message without its wording.
-func (p *Pipeline) userMessage(n Notification) *evidence.Email {
-	m := envelope(p.Desk().from, p.cfg.ResendURL == "", "", "")
-	m.Template = n.Template
-	if n.Terms.SMS {
-		m = *smsOf(n.Template, "")
-	}
-	for _, field := range slices.Sorted(maps.Keys(n.Data)) {
-		m.Values = append(m.Values, scalarsOf(n.Data[field])...)
-	}
-	for _, file := range n.attachments() {
-		m.Files = append(m.Files, evidence.FileSum(file.Content))
-	}
-	return &m
 }
 
 // scalarsOf returns the texts and numbers of a JSON value, as an email shows them.

@@ -79,7 +79,7 @@ func TestANotificationAsksForTheUsersMessageAsWritten(t *testing.T) {
 	require.JSONEq(t, `{"key":"k","to":"anna@customers.test",`+message+`}`, string(request))
 	require.Contains(t, string(request), "19.90")
 
-	want := (&Pipeline{}).notification(n)
+	want := modelOf(PipelineConfig{}).notification(n)
 	require.Equal(t, "refund", want.Template)
 	require.Subset(t, want.Values, []string{"Zoë's map", "19.90"})
 	require.Equal(t, []string{evidence.FileSum([]byte{1, 2})}, want.Files)

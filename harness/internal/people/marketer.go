@@ -113,7 +113,7 @@ func (p *Person) offers(id, template string, sendAfter time.Time, readers []read
 			email.HTML = []string{"Your code is " + r.code + ".", "[" + strings.Trim(link, "<>") + "]Unsubscribe"}
 		}
 		all = append(all, evidence.Op{Name: "campaign", Key: "campaign:" + id, Campaign: &evidence.Campaign{
-			ID: id, Recipients: []string{r.address}, Keys: []string{p.Desk.CampaignKey(id, r.address)}, Emails: []evidence.Email{email}, SendAfter: sendAfter,
+			ID: id, Recipients: []string{r.address}, Keys: []string{targets.CampaignKey(id, r.address)}, Emails: []evidence.Email{email}, SendAfter: sendAfter,
 		}})
 	}
 	return all
