@@ -101,7 +101,9 @@ func TestAnswersAreLinearizable(t *testing.T) {
 			}
 			columns := ColumnsOf(h)
 			h.Changes = []evidence.Change{{Table: columns.Orders.Table, New: map[string]string{"id": "b1", "status": c.end[0], "generation": c.end[1]}}}
-			found := answersAreKept.Evaluate(NewEvidence(h, columns), &Figures{}).Findings
+			var r Report
+			answersAreKept.Run(NewEvidence(h, columns), &r)
+			found := r.out.Findings
 			if c.found == "" {
 				require.Empty(t, found)
 				return
