@@ -12,14 +12,14 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/faults/responses"
 	"mailproof/harness/runner"
-	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
 	faultTwoCallers = "two-callers"
 
-	campaignReaders = 4000
 	// The emails of so many readers may be sent only after sendLater.
 	laterReaders = 100
 	sendLater    = 10 * time.Second
@@ -43,7 +43,7 @@ func campaignIntake() runner.Scenario {
 		Proves:   []string{"AC3", "M6-01", "M6-16", "C-14"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 500, Faults: 3},
-		Checks:   append(runner.EveryEmail(), everyReader, "calls-are-cut-off"),
+		Checks:   append(runner.EveryEmail(), scenariocheck.EveryReader, "calls-are-cut-off"),
 		System:   runner.FastSystem(),
 		Load:     runner.Load{Baseline: 20, Bookings: 520, PerSecond: 25},
 		// The mail server must reject unknown readers until the end.
@@ -66,11 +66,11 @@ func campaignIntake() runner.Scenario {
 }
 
 // readerResponses are the responses to readers of the campaign.
-func readerResponses() []response {
-	return []response{
-		{name: "gone", share: 2, stage: smtp.StageRcpt, code: 550, enhanced: "5.1.1"},
-		{name: "later", share: 3, stage: smtp.StageRcpt, code: 451, enhanced: "4.7.1", times: 1},
-		{name: "reader", share: 35},
+func readerResponses() []responses.Response {
+	return []responses.Response{
+		{Name: "gone", Share: 2, Stage: smtp.StageRcpt, Code: 550, Enhanced: "5.1.1"},
+		{Name: "later", Share: 3, Stage: smtp.StageRcpt, Code: 451, Enhanced: "4.7.1", Times: 1},
+		{Name: "reader", Share: 35},
 	}
 }
 
@@ -96,9 +96,9 @@ func newTwoCallers(env *runner.Env) *twoCallers {
 	}
 	var deal []string
 	for _, f := range readerResponses() {
-		deal = append(deal, slices.Repeat([]string{f.name}, f.share)...)
+		deal = append(deal, slices.Repeat([]string{f.Name}, f.Share)...)
 	}
-	for i := range campaignReaders {
+	for i := range scenariocheck.CampaignReaders {
 		first.Add(fmt.Sprintf("%s%05d@subscribers.test", deal[i%len(deal)], i+1))
 	}
 	c.later = runner.NewMarketing(env, "spring", "reader", 0)
@@ -176,77 +176,5 @@ func (c *twoCallers) Witness(context.Context) (faults.Witness, error) {
 		return faults.Witness{}, nil
 	}
 	return faults.Witness{Text: fmt.Sprintf("%d lines of two callers for %d recipients, %d emails kept by the mail server",
-		len(c.callers[0].Recipients)+len(c.callers[1].Recipients), campaignReaders, stored), Count: stored}, nil
-}
-
-const (
-	everyReader = "every-reader-once"
-)
-
-var everyReaderCheck = verify.Check{
-	Name:      everyReader,
-	Statement: "Each recipient of the campaign has one row, even if listed twice or in another spelling. The email is SENT, or DEAD because the recipient does not exist, or UNKNOWN because its worker was killed.",
-	Run:       checkEveryReader,
-}
-
-func checkEveryReader(e *verify.Evidence, r *verify.Report) {
-	mails := 0
-	for _, key := range e.Keys {
-		mails += btoi(e.Mails[key].Campaign != "")
-	}
-	r.Looked(mails)
-	if mails != campaignReaders {
-		r.Find(verify.Invalid, "", "%d recipients were asked for, not %d", mails, campaignReaders)
-	}
-	ends := map[string]int{}
-	for _, key := range e.Keys {
-		if m := e.Mails[key]; m.Campaign != "" {
-			ends[m.State()]++
-			checkReader(e, r, m)
-		}
-	}
-	for _, state := range []string{"sent", "dead", "unknown"} {
-		r.Measure("readers "+state, float64(ends[state]), "", "")
-	}
-}
-
-func checkReader(e *verify.Evidence, r *verify.Report, m *verify.Mail) {
-	if len(m.Rows) == 0 && !m.Confirmed() {
-		r.Find(verify.Invalid, m.Key, "it has no row, and its campaign was never acknowledged")
-		return
-	}
-	if len(m.Rows) != 1 {
-		r.Breach(m.Key, "it has %d rows", len(m.Rows))
-		return
-	}
-	gone := strings.HasPrefix(strings.ToLower(recipientOf(m)), "gone")
-	switch state := m.State(); {
-	case gone && state == "sent", !gone && state == "dead":
-		r.Slowed(e.Lifetime(m.Key), m.Key, "its recipient is %s, and its state is %s", recipientOf(m), state)
-	case state != "sent" && state != "dead" && state != "unknown":
-		behindOrSlowed(e, r, runner.IsUnfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
-	}
-}
-
-var cutOffCheck = verify.Check{
-	Name:      "calls-are-cut-off",
-	Statement: "notifyd is killed while calls for the campaign are open.",
-	Run:       checkCutOff,
-}
-
-func checkCutOff(e *verify.Evidence, r *verify.Report) {
-	calls, cut := 0, 0
-	for i := range e.Ops {
-		if o := &e.Ops[i]; o.Name == "campaign" {
-			calls++
-			cut += btoi(slices.ContainsFunc(e.Processes, func(p evidence.Process) bool {
-				return p.Event == "killed" && p.At >= o.Call && p.At <= o.Return
-			}))
-		}
-	}
-	r.Looked(calls)
-	r.Measure("calls for the campaign", float64(calls), "", fmt.Sprintf("%d of them cut off by a kill", cut))
-	if cut == 0 {
-		r.Find(verify.Invalid, "", "none of %d calls was open when notifyd was killed", calls)
-	}
+		len(c.callers[0].Recipients)+len(c.callers[1].Recipients), scenariocheck.CampaignReaders, stored), Count: stored}, nil
 }

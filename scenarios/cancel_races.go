@@ -10,6 +10,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // cancelRaces lets customers cancel and reopen at every moment of an email's life, while
@@ -23,7 +24,7 @@ func cancelRaces() runner.Scenario {
 		Proves:     []string{"C-01", "C-06", "C-07", "C-08", "C-09", "C-10", "C-12", "A2-14", "LAB-C1", "LAB-C2", "LAB-FLAG", "LAB-TOMB", "TRAP-C2-1", "TRAP-C2-2", "TRAP-C2-3", "TRAP-C2-4", "TRAP-C2-6", "TRAP-C2-7"},
 		Variants:   []runner.Variant{runner.AtLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 500, Faults: 2},
-		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", cancelsMeetSends),
+		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", scenariocheck.CancelsMeetSends),
 		System:     runner.FastSystem(),
 		Load:       runner.Load{Baseline: 20, Bookings: 500, PerSecond: 25},
 		FaultNames: []string{"replies-late", faultCancelRejected},

@@ -10,7 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/harness/faults"
+	"mailproof/harness/faults/responses"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/spelling"
 )
 
@@ -31,18 +34,18 @@ func All(d Draw) []runner.Scenario {
 		reconcileLog(),
 		reconcilePostfixLog(),
 		reconcileWebhook(),
-		withSMS(killMidSend(), 3, lateBeforeNumber, lateAfterNumber),
-		withSMS(duplicateEvents(), 12, acceptedNumber),
-		withSMS(smtpRejectsAll(d), 12, failsAlwaysNumber),
+		withSMS(killMidSend(), 3, responses.LateBeforeNumber, responses.LateAfterNumber),
+		withSMS(duplicateEvents(), 12, responses.AcceptedNumber),
+		withSMS(smtpRejectsAll(d), 12, responses.FailsAlwaysNumber),
 		smtpRefusesConnections(),
 		expiredLease(),
 		pausedAfterClaim(),
 		cancelRaces(),
-		withSMS(permanentErrors(), 10, invalidNumber, optedOutNumber, failsOnceNumber, failsAlwaysNumber, acceptedNumber),
+		withSMS(permanentErrors(), 10, responses.InvalidNumber, responses.OptedOutNumber, responses.FailsOnceNumber, responses.FailsAlwaysNumber, responses.AcceptedNumber),
 		mailServerDown(),
 		providerFailover(runner.Idempotent(), runner.AtMostOnce(), runner.AtLeastOnce()),
-		failoverTime("failover-refused", "the primary provider refuses connections, and single emails must reach the backup in time", "mail-server-down", failoverLimit),
-		failoverTime("failover-silent", "the primary provider is silent, and single emails must reach the backup in time", faultProviderSilent, silentLimit),
+		failoverTime("failover-refused", "the primary provider refuses connections, and single emails must reach the backup in time", "mail-server-down", scenariocheck.FailoverLimit),
+		failoverTime("failover-silent", "the primary provider is silent, and single emails must reach the backup in time", faults.ProviderSilentName, scenariocheck.SilentLimit),
 		stalledDomain(),
 		refusedCountry(),
 		dlqReplay(),
@@ -224,5 +227,5 @@ func kept() (all []runner.Scenario) {
 
 // NewEvaluator returns the evaluator for saved runs of the catalogue's scenarios.
 func NewEvaluator() runner.Evaluator {
-	return runner.Evaluator{Scenarios: All(Draw{}), Checks: Checks()}
+	return runner.Evaluator{Scenarios: All(Draw{})}
 }

@@ -10,6 +10,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 func TestScenariosTakeTheirFaultsFromTheCatalogue(t *testing.T) {
@@ -42,7 +43,7 @@ func TestScenariosAreWellFormed(t *testing.T) {
 			customers := s.Load.Baseline + s.Load.Bookings
 			if s.Name == wholeFloodName || s.Name == idempotentAPIName { // its schedule has them
 				s = s.For(s.Variants[0], 1)
-				s.FaultNames = slices.DeleteFunc(s.FaultNames, func(name string) bool { return name == runner.FaultFlood })
+				s.FaultNames = slices.DeleteFunc(s.FaultNames, func(name string) bool { return name == faults.FloodName })
 				var plan runner.Plan
 				s.Adjust(&plan, nil)
 				customers = len(plan.DuringFaults)
@@ -51,7 +52,7 @@ func TestScenariosAreWellFormed(t *testing.T) {
 			if s.FaultsOf == nil {
 				least := 300 // 15 emails lie above a P95, 100 are every third
 				if strings.Contains(s.Name, limitsName) {
-					least = floodSamples // the limit allows five tickets a second at most
+					least = scenariocheck.FloodSamples // the limit allows five tickets a second at most
 				}
 				if s.Name == cancelInOutage().Name {
 					least = outageCustomers // a single email decides, and no P95

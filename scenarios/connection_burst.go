@@ -9,6 +9,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
@@ -28,7 +29,7 @@ func connectionBurst(overLimit, what string) runner.Scenario {
 		Proves:   []string{"AC6", "OB-10"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: burstTickets, Faults: 1},
-		Checks:   append(runner.EveryEmail(), limitCostsNothing, urgentUnderLimit),
+		Checks:   append(runner.EveryEmail(), scenariocheck.LimitCostsNothing, scenariocheck.UrgentUnderLimit),
 		System:   runner.NotifydDefaults(),
 		Load:     runner.Load{Baseline: 5, Bookings: burstTickets, PerSecond: burstPerSecond},
 		Adjust: func(p *runner.Plan, _ *rand.Rand) {

@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/mutants"
 	"mailproof/harness/runner"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/docgen"
 	"mailproof/reports"
 )
@@ -24,7 +25,7 @@ func TestDocsListEveryCheck(t *testing.T) {
 	general := append(runner.EveryEmail(), "well-formed-history", "assurance", "provider-breach")
 	requirements := regexp.MustCompile(` \((M6|A1|A2|AC|OB|TRAP|CASE|C-)[^)]*\)`)
 	rows := map[string]string{}
-	for _, c := range slices.Concat(verify.Checks(), Checks()) {
+	for _, c := range slices.Concat(verify.Checks(), scenariocheck.All()) {
 		mark := "some"
 		if slices.Contains(general, c.Name) {
 			mark = "every"

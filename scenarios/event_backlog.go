@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
@@ -58,7 +59,7 @@ func eventBacklog() runner.Scenario {
 		Undelivered: func(runner.Variant, runner.Plan) int {
 			return runner.BacklogBookings + backlogSales*backlogCustomers/2 + deferredTickets
 		}, // those cancelled in time
-		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", runner.CancellationsOvertake),
+		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", scenariocheck.CancellationsOvertake),
 		System:     system,
 		Load:       runner.Load{Baseline: 300, PerSecond: 30},
 		FaultNames: []string{faultFirstKilled, faultRebalance, faultSecondKilled},

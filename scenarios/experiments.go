@@ -15,7 +15,7 @@ import (
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets"
-	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
@@ -172,12 +172,6 @@ func (t *experimentRun) Inject(ctx context.Context) error {
 	return nil
 }
 
-// The witness of an experiment has both outcomes.
-const (
-	wantMark = "expected outcome: "
-	seenMark = "; seen outcome: "
-)
-
 func (t *experimentRun) Witness(ctx context.Context) (faults.Witness, error) {
 	if !t.made {
 		return faults.Witness{}, nil
@@ -190,24 +184,5 @@ func (t *experimentRun) Witness(ctx context.Context) (faults.Witness, error) {
 	}
 	// Only the experiment asked for what happens to its email.
 	keys := []string{t.env.Target.Key(t.env.booking.ID, 1)}
-	return faults.Witness{Text: wantMark + t.env.experiment.want + seenMark + t.seen, Count: 1, Keys: keys}, nil
-}
-
-var experimentsCheck = verify.Check{
-	Name:      "expected-outcome",
-	Statement: "Each experiment of the requirements has its expected outcome.",
-	Run:       checkExperiments,
-}
-
-func checkExperiments(e *verify.Evidence, r *verify.Report) {
-	for _, f := range e.Faults {
-		want, seen, ok := strings.Cut(strings.TrimPrefix(f.Witness, wantMark), seenMark)
-		if !ok {
-			continue // without a witness the run is invalid
-		}
-		r.Looked(1)
-		if seen != want {
-			r.Slowed(evidence.Span{From: f.Start, To: f.End}, "", "%s", f.Name+": "+f.Witness)
-		}
-	}
+	return faults.Witness{Text: scenariocheck.WantMark + t.env.experiment.want + scenariocheck.SeenMark + t.seen, Count: 1, Keys: keys}, nil
 }

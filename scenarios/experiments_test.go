@@ -4,9 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"mailproof/harness/evidence"
-	"mailproof/harness/verify"
 )
 
 func TestStoriesAreChosenByName(t *testing.T) {
@@ -25,16 +22,4 @@ func TestStoriesAreChosenByName(t *testing.T) {
 	require.Equal(t, experimentNames(), names("experiments"))
 	require.Equal(t, experimentNames(), names("lab-flag", "experiments"))
 	require.Equal(t, experimentNames(), names("experiments/at-least-once"))
-}
-
-func TestAnotherOutcomeThanTheExpectedOneFails(t *testing.T) {
-	t.Parallel()
-	found := func(witness string) []verify.Finding {
-		return runChecks(&evidence.History{Faults: []evidence.Fault{{Name: "lab-flag", Witness: witness}}}, nil, "expected-outcome")
-	}
-	require.Empty(t, found(wantMark+"0 copies, CANCELLED"+seenMark+"0 copies, CANCELLED"))
-	other := found(wantMark + "0 copies, CANCELLED" + seenMark + "1 copy, SENT")
-	require.Equal(t, verify.Fail, other[0].Verdict)
-	require.Contains(t, other[0].Text, "1 copy, SENT")
-	require.Equal(t, verify.Invalid, found("")[0].Verdict)
 }

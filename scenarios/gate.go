@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/reports"
 )
 
@@ -89,11 +90,11 @@ func Criteria() []Criterion {
 		},
 		{
 			ID: "AC5", Text: "permanent error: dead letter at once, no retry",
-			Scenario: "permanent-errors", By: []string{deadAtOnce, stillTried, "dead-justified"},
+			Scenario: "permanent-errors", By: []string{scenariocheck.DeadAtOnce, scenariocheck.StillTried, "dead-justified"},
 			Figure: andSMS(func(r results) string {
 				return fmt.Sprintf("%.0f emails with a permanent error: %.3g attempts each, dead letter %s later (p95, %s); %.0f with a temporary error alongside them: %.3g attempts each",
-					r.measured("emails with a permanent error"), r.measured(attemptsPermanent), milliseconds(r.measured(deadLetterDelay)), summary.WithKills(r.first().Kills > 0),
-					r.measured("emails with a temporary error"), r.measured(attemptsTemporary))
+					r.measured("emails with a permanent error"), r.measured(scenariocheck.AttemptsPermanent), milliseconds(r.measured(scenariocheck.DeadLetterDelay)), summary.WithKills(r.first().Kills > 0),
+					r.measured("emails with a temporary error"), r.measured(scenariocheck.AttemptsTemporary))
 			}),
 		},
 		{
@@ -114,8 +115,8 @@ func Criteria() []Criterion {
 		},
 		{
 			ID: "AC8", Text: "no hot loop: with SMTP down notifyd uses < 30 % CPU and redeliveries follow the delays",
-			Scenario: "smtp-rejects-all", By: []string{noHotLoop, "retry-discipline", "nothing-lost"},
-			Also: refusedName, AlsoBy: []string{idleWhileRefused, "nothing-lost"},
+			Scenario: "smtp-rejects-all", By: []string{scenariocheck.NoHotLoop, "retry-discipline", "nothing-lost"},
+			Also: refusedName, AlsoBy: []string{scenariocheck.IdleWhileRefused, "nothing-lost"},
 			RealDelays: true, Figure: results.idling,
 		},
 		{
@@ -123,13 +124,13 @@ func Criteria() []Criterion {
 			Scenario: wholeFloodName,
 			variants: []string{runner.AtMostOnce().Name(), runner.IdempotentHTTP().Name()}, // their guarantee depends on no timing
 			By: []string{
-				"nothing-lost", "duplicates-explained", "cancel-is-honoured", "enough-delivered", "campaign-delivered", runner.AllTicketsFast, runner.CancellationsOvertake,
+				"nothing-lost", "duplicates-explained", "cancel-is-honoured", "enough-delivered", "campaign-delivered", scenariocheck.AllTicketsFast, scenariocheck.CancellationsOvertake,
 			},
 			Figure: results.wholeFlood,
 		},
 		{
 			ID: faultsID, Text: "cancellations meet sends and retries, events are malformed, a worker outlives its lease, the queue's leader is lost: nothing lost, nothing cancelled sent, nothing sent after its lease",
-			Scenario: "cancel-races", By: []string{"cancel-is-honoured", cancelsMeetSends, "reported-status-is-true", "nothing-lost"},
+			Scenario: "cancel-races", By: []string{"cancel-is-honoured", scenariocheck.CancelsMeetSends, "reported-status-is-true", "nothing-lost"},
 			further: []Criterion{
 				{Scenario: "malformed-events", By: []string{"parked-and-alerted", "nothing-lost"}},
 				{Scenario: "expired-lease", By: []string{"expired-lease-sends-nothing", "dot-within-lease", "nothing-lost"}},

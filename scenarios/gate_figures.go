@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/runner"
+	"mailproof/harness/faults"
 	"mailproof/harness/summary"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // What the lines of the gate say, from the variants alone.
@@ -85,9 +86,9 @@ func (r results) failureScenarios() string {
 		case "malformed-events":
 			what = fmt.Sprintf("%d malformed inputs", one.injections("malformed-events"))
 		case "expired-lease":
-			what = fmt.Sprintf("%d pauses past the lease", one.injections(faultPaused))
+			what = fmt.Sprintf("%d pauses past the lease", one.injections(faults.PausedName))
 		case "queue-leader-lost":
-			what = fmt.Sprintf("%d leaders gone", one.injections(faultLeaderKilled)+one.injections(faultLeaderCutOff))
+			what = fmt.Sprintf("%d leaders gone", one.injections(faults.LeaderKilledName)+one.injections(faults.LeaderCutOffName))
 		default:
 			continue
 		}
@@ -100,7 +101,7 @@ func (r results) combined() string {
 	parts := make([]string, len(r.list))
 	for i, result := range r.list {
 		n := result.Counts
-		p95 := results{list: r.list[i:]}.measured(untouchedLatency + ", p95")
+		p95 := results{list: r.list[i:]}.measured(scenariocheck.UntouchedLatency + ", p95")
 		parts[i] = fmt.Sprintf("%s %d SIGKILLs, %d duplicates, %d UNKNOWN, %d lost, untouched tickets p95 %s",
 			result.Policy, result.Kills, n.Duplicates, n.Unknown, n.Lost, milliseconds(p95))
 	}
@@ -122,10 +123,10 @@ func (r results) givenUp() string {
 func (r results) idling() string {
 	refused := ""
 	if i := slices.IndexFunc(r.others, func(s summary.Scenario) bool { return s.Name == refusedName }); i >= 0 {
-		refused = fmt.Sprintf(" %.1f %% while it refuses connections,", results{list: r.others[i:]}.measured(refusedCPU))
+		refused = fmt.Sprintf(" %.1f %% while it refuses connections,", results{list: r.others[i:]}.measured(scenariocheck.RefusedCPU))
 	}
 	return fmt.Sprintf("%s %.1f %% of a core while the server rejects every email,%s %.1f %% idle (< %d %%); %.3g deliveries per email",
-		runner.MailService, r.measured(downCPU), refused, r.measured(runner.IdleCPU), maxCPU, r.measured("deliveries per email"))
+		scenariocheck.MailService, r.measured(scenariocheck.DownCPU), refused, r.measured(scenariocheck.IdleCPU), scenariocheck.MaxCPU, r.measured("deliveries per email"))
 }
 
 // mainQueues are the two main queues and the dead-letter queue as M6-03 and M6-04

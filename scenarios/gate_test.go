@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/reports"
 )
 
@@ -125,16 +126,16 @@ func TestACriterionIsAsGoodAsItsVariants(t *testing.T) {
 		{"one policy fails", edit("kill-mid-send/at-most-once", finds(fail, "nothing-lost")), map[string]verify.Verdict{"AC3": fail}, "nothing-lost"},
 		{"an attempt too many", edit("smtp-rejects-all", finds(fail, "exact-attempts")), map[string]verify.Verdict{"AC4": fail}, "exact-attempts"},
 		{"given up early", edit("smtp-rejects-all", finds(fail, "dead-justified")), map[string]verify.Verdict{"AC4": fail}, "dead-justified"},
-		{"a hot loop", edit("smtp-rejects-all", finds(fail, noHotLoop)), map[string]verify.Verdict{"AC8": fail}, noHotLoop},
+		{"a hot loop", edit("smtp-rejects-all", finds(fail, scenariocheck.NoHotLoop)), map[string]verify.Verdict{"AC8": fail}, scenariocheck.NoHotLoop},
 		{"retries too early", edit("smtp-rejects-all", finds(fail, "retry-discipline")), map[string]verify.Verdict{"AC4": fail, "AC8": fail}, "retry-discipline"},
 		{"lost while SMTP is down", edit("smtp-rejects-all", finds(fail, "nothing-lost")), map[string]verify.Verdict{"AC4": fail, "AC8": fail}, ""},
-		{"the CPU was not measured", edit("smtp-rejects-all", finds(invalid, noHotLoop)), map[string]verify.Verdict{"AC8": invalid}, ""},
+		{"the CPU was not measured", edit("smtp-rejects-all", finds(invalid, scenariocheck.NoHotLoop)), map[string]verify.Verdict{"AC8": invalid}, ""},
 		{"dead-justified claims nothing of another variant", edit("permanent-errors", finds(fail, "dead-justified")), map[string]verify.Verdict{"AC5": fail}, ""},
 		{"what the criterion is about is said first", edit("permanent-errors", func(s *summary.Scenario) {
 			finds(fail, "retry-discipline")(s)
-			finds(fail, deadAtOnce)(s)
-			finds(fail, stillTried)(s)
-		}), map[string]verify.Verdict{"AC5": fail}, deadAtOnce},
+			finds(fail, scenariocheck.DeadAtOnce)(s)
+			finds(fail, scenariocheck.StillTried)(s)
+		}), map[string]verify.Verdict{"AC5": fail}, scenariocheck.DeadAtOnce},
 		{"another's ticket", edit("duplicate-events", finds(fail, "content-and-recipient")), map[string]verify.Verdict{"AC1": fail}, "content-and-recipient"},
 		{"twice in the combined test", edit("whole-flood/at-most-once", finds(fail, "duplicates-explained")), map[string]verify.Verdict{combinedID: fail}, "duplicates-explained"},
 		{"a check of AC6 in the combined test", edit("whole-flood/idempotent-http", finds(fail, "flood-is-accepted")), map[string]verify.Verdict{combinedID: fail}, "flood-is-accepted"},
@@ -158,7 +159,7 @@ func TestACriterionIsAsGoodAsItsVariants(t *testing.T) {
 		{"a verdict without a finding", edit("smtp-rejects-all", func(s *summary.Scenario) { s.Verdict = fail }), map[string]verify.Verdict{"AC4": fail, "AC8": fail}, ""},
 		{"an invariant that looked at nothing", edit("permanent-errors", func(s *summary.Scenario) {
 			for i := range s.Invariants {
-				if s.Invariants[i].Name == deadAtOnce {
+				if s.Invariants[i].Name == scenariocheck.DeadAtOnce {
 					s.Invariants[i].Looked = 0
 				}
 			}
@@ -265,7 +266,7 @@ func TestCriteriaAreBusyOnlyIfNothingElseIsWrong(t *testing.T) {
 	t.Parallel()
 	ranBusy := func(s *summary.Scenario) { s.Machine = "the machine was late" }
 	missedLimit := func(s *summary.Scenario) {
-		finds(verify.Invalid, runner.UntouchedStayFast)(s)
+		finds(verify.Invalid, scenariocheck.UntouchedStayFast)(s)
 		s.Findings[0].Limit = true
 	}
 	type changes = []func(*summary.Scenario)
@@ -323,7 +324,7 @@ func TestAC8NeedsBothKindsOfOutage(t *testing.T) {
 	require.Equal(t, verify.Pass, decide(summary.Format, rejects, refuses))
 	require.Equal(t, verify.Invalid, decide(summary.Format, rejects))
 	require.Equal(t, verify.Pass, decide(0, rejects), "the gate of an earlier release keeps its verdict")
-	refuses.Verdict, refuses.Findings = verify.Fail, []verify.Finding{{Invariant: idleWhileRefused, Verdict: verify.Fail}}
+	refuses.Verdict, refuses.Findings = verify.Fail, []verify.Finding{{Invariant: scenariocheck.IdleWhileRefused, Verdict: verify.Fail}}
 	require.Equal(t, verify.Fail, decide(summary.Format, rejects, refuses))
 }
 

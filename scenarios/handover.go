@@ -1,25 +1,17 @@
 package scenarios
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
-	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
-	peerTakesOver = "peer-takes-over"
-
-	faultInstanceStopped = "instance-stopped"
-	faultInstanceCutOff  = "instance-loses-server"
-
-	// The longest waits that the manual promises: after a clean stop, and beside an instance that lacks a server.
-	stopHandoverLimit   = 10 * time.Second
-	outageHandoverLimit = time.Minute
+	faultInstanceCutOff = "instance-loses-server"
 
 	// handoverCustomers is the size of each group of customers. In one run of 4,096, a group has none in the
 	// partitions of the instance that fails.
@@ -65,7 +57,7 @@ func (c handoverCase) name() string {
 
 func (c handoverCase) fault() string {
 	if c.stops {
-		return faultInstanceStopped
+		return faults.InstanceStoppedName
 	}
 	return faultInstanceCutOff
 }
@@ -88,13 +80,6 @@ func (c handoverCase) system() runner.System {
 	return s
 }
 
-func handoverLimit(fault string) time.Duration {
-	if fault == faultInstanceStopped {
-		return stopHandoverLimit
-	}
-	return outageHandoverLimit
-}
-
 // handover has a variant for each of the [handoverCases]. They have few customers and mostly wait, so several run at once.
 func handover() runner.Scenario {
 	cases := map[runner.Variant]handoverCase{}
@@ -103,11 +88,11 @@ func handover() runner.Scenario {
 		Title:      "of two instances with default settings, one stops for good or lacks one of its servers, and the other takes over",
 		Proves:     []string{"A2-03", "A2-10"},
 		Minimums:   evidence.Minimums{Confirmed: handoverCustomers},
-		Checks:     append(runner.EveryEmail(), peerTakesOver),
+		Checks:     append(runner.EveryEmail(), scenariocheck.PeerTakesOver),
 		System:     handoverCase{}.system(),
 		SystemOf:   func(v runner.Variant) runner.System { return cases[v].system() },
 		Load:       runner.Load{Baseline: handoverCustomers, PerSecond: 5},
-		FaultNames: []string{faultInstanceStopped, faultInstanceCutOff},
+		FaultNames: []string{faults.InstanceStoppedName, faultInstanceCutOff},
 		FaultsOf:   func(v runner.Variant) []string { return []string{cases[v].fault()} },
 		Faults: func(env *runner.Env) []faults.Fault {
 			return faults.Sequence(evidence.Now, nil, handoverOutage(env, cases[env.Variant]))
@@ -121,62 +106,4 @@ func handover() runner.Scenario {
 		s.Variants = append(s.Variants, v)
 	}
 	return s
-}
-
-var peerTakesOverCheck = verify.Check{
-	Name:      peerTakesOver,
-	Statement: "While one of two instances is stopped or lacks a server, each ticket is delivered and reported: within 10 s after a clean stop, and otherwise within a minute. A cancellation stops a reminder that is due later than that.",
-	Run:       checkPeerTakesOver,
-}
-
-func checkPeerTakesOver(e *verify.Evidence, r *verify.Report) {
-	for _, f := range injectedFaults(e.History) {
-		var longest time.Duration
-		for _, key := range e.Keys {
-			m := e.Mails[key]
-			switch request := runner.FirstAcknowledged(m); {
-			case request == nil:
-			case request.Name == evidence.OpNotify:
-				checkReminderIsStopped(r, f, m)
-			case request.Call >= f.Start:
-				longest = max(longest, checkTicketIsTakenOver(r, f, m, request.Return))
-			}
-		}
-		r.Measure("longest wait of a ticket", longest.Seconds(), "s", "from its confirmation to the mail server, during "+f.Name)
-	}
-}
-
-// checkTicketIsTakenOver returns how long the ticket has waited during the fault.
-func checkTicketIsTakenOver(r *verify.Report, f evidence.Fault, m *verify.Mail, confirmed int64) time.Duration {
-	r.Looked(1)
-	limit := handoverLimit(f.Name)
-	deadline := confirmed + int64(limit)
-	arrived := acceptedAt(m)
-	isReportedLate := slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool {
-		return runner.Deed(o.Name) == runner.Ask && o.Answer == "pending" && o.Call > deadline
-	})
-	switch {
-	case arrived == 0 || arrived > f.End:
-		arrived = f.End
-		r.Missed(confirmed, deadline, m.Key, "the ticket was not delivered during %s on %s", f.Name, f.Target)
-	case arrived > deadline:
-		r.Missed(confirmed, deadline, m.Key, "the ticket waited for %.1f s, and the limit is %s", runner.Seconds(arrived-confirmed), limit)
-	case isReportedLate:
-		r.Missed(confirmed, deadline, m.Key, "the ticket was delivered, and still reported as pending %s after its confirmation", limit)
-	}
-	return time.Duration(arrived - confirmed)
-}
-
-func checkReminderIsStopped(r *verify.Report, f evidence.Fault, m *verify.Mail) {
-	r.Looked(1)
-	arrived := acceptedAt(m)
-	i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return runner.Deed(o.Name) == runner.Cancel && o.Outcome == evidence.OpOK })
-	switch {
-	case arrived == 0:
-	case i < 0 || arrived < m.Ops[i].Return+int64(handoverLimit(f.Name)):
-		r.Find(verify.Invalid, m.Key, "the booking was not cancelled early enough before its reminder")
-	default:
-		cancelled := m.Ops[i].Return
-		r.Missed(cancelled, arrived, m.Key, "the reminder was sent %.1f s after its booking was cancelled", runner.Seconds(arrived-cancelled))
-	}
 }

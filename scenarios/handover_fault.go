@@ -13,6 +13,8 @@ import (
 	"mailproof/harness/faults/proxy"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets"
+	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
@@ -121,7 +123,7 @@ func (h *handingOver) prepare(ctx context.Context) error {
 		}
 	}
 	var err error
-	h.reminders, err = remindBaseline(ctx, h.env, h.customers, handoverLimit(h.fault())+reminderMargin) // due after the hand-over
+	h.reminders, err = remindBaseline(ctx, h.env, h.customers, scenariocheck.HandoverLimit(h.fault())+reminderMargin) // due after the hand-over
 	return err
 }
 
@@ -179,9 +181,9 @@ func (h *handingOver) inject(ctx context.Context) (faults.Witness, error) {
 		h.awaitTickets(ctx, h.sellTickets(ctx, "after")) // the victim must not take the work back
 	}
 	for _, n := range h.reminders {
-		awaitUntil(ctx, n.Terms.SendAfter.Add(runner.TicketP95Limit), func() bool {
+		awaitUntil(ctx, n.Terms.SendAfter.Add(scenariocheck.TicketP95Limit), func() bool {
 			state, err := h.desk.State(ctx, n.DedupeKey())
-			return err == nil && !runner.IsUnfinished(state)
+			return err == nil && !verify.IsUnfinished(state)
 		})
 	}
 	seen := h.witness()
@@ -214,7 +216,7 @@ func (h *handingOver) sellTickets(ctx context.Context, group string) []runner.Bo
 
 // awaitTickets reports whether the customers were told in time that their tickets were sent.
 func (h *handingOver) awaitTickets(ctx context.Context, bookings []runner.Booking) (inTime bool) {
-	inTime = awaitUntil(ctx, time.Now().Add(handoverLimit(h.fault())), func() bool {
+	inTime = awaitUntil(ctx, time.Now().Add(scenariocheck.HandoverLimit(h.fault())), func() bool {
 		return !slices.ContainsFunc(bookings, func(b runner.Booking) bool {
 			status, err := h.env.Target.(runner.StatusReporter).ReportedStatus(ctx, b.ID)
 			return err != nil || status == "pending"
@@ -255,7 +257,7 @@ func (h *handingOver) repair(ctx context.Context) error {
 	if !h.fromStart {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, recoveryBound)
+	ctx, cancel := context.WithTimeout(ctx, scenariocheck.RecoveryBound)
 	defer cancel()
 	return h.victim.AwaitReady(ctx)
 }

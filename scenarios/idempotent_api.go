@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 )
 
@@ -24,7 +25,7 @@ func idempotentAPI() runner.Scenario {
 		Minimums:    evidence.Minimums{Confirmed: idempotentAPICustomers},
 		DeliversAll: true,
 		Drawn:       drawIdempotentAPI,
-		FaultNames:  []string{runner.FaultReplyLost, runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring},
+		FaultNames:  []string{faults.ReplyLostName, faults.KilledAfterStoringName, faults.KilledBeforeStoringName},
 		Checks:      append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt"),
 		Expect:      45 * time.Second,
 		Cost:        0.4,
@@ -39,10 +40,10 @@ func drawIdempotentAPI(v runner.Variant, seed uint64) *runner.Schedule {
 	s := &runner.Schedule{
 		Seed: seed, Variant: v.Name(), NoSweeper: true,
 		Generated: &runner.GeneratedCustomers{Count: customers, PerSecond: perSecond},
-		Faults:    []runner.Scheduled{{Name: runner.FaultReplyLost, Share: 0.2, Lasts: runner.Duration(load)}},
+		Faults:    []runner.Scheduled{{Name: faults.ReplyLostName, Share: 0.2, Lasts: runner.Duration(load)}},
 	}
 	// The kills are one fewer than the attempts, and all come in the first half of the load, so that each finds a ticket.
-	kills := []string{runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring, runner.FaultKilledAfterStoring}
+	kills := []string{faults.KilledAfterStoringName, faults.KilledBeforeStoringName, faults.KilledAfterStoringName}
 	part := load / 2 / time.Duration(len(kills))
 	r := runner.NewRand(seed, idempotentAPIName, "kills")
 	for i, n := range r.Perm(len(kills)) {

@@ -5,6 +5,7 @@ import (
 
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // lateDependencies starts the services before anything that they need.
@@ -22,7 +23,7 @@ func lateDependencies() runner.Scenario {
 			all = append(all, stoppable)
 		}
 		return outagesInTurn(env, faults.StartedBefore(env.Stack, all, env.Unready, func(process string) []string {
-			if strings.HasPrefix(process, runner.MailService) {
+			if strings.HasPrefix(process, scenariocheck.MailService) {
 				return []string{"database", "RabbitMQ", "Kafka"}
 			}
 			return []string{"database"} // the outbox waits for the rest

@@ -8,7 +8,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
-	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // malformedEvents is TRAP-2-5 and TRAP-2-6: on both topics and in every queue is something that no
@@ -31,7 +31,7 @@ func malformedEvents() runner.Scenario {
 			events := runner.MalformedRecords(r, runner.BookingEvent())
 			mailEvents := runner.MalformedRecords(r, runner.MailEvent())
 			messages := runner.MalformedMessages(r)
-			return []faults.Fault{faults.NewInputs("malformed-events", 50*time.Millisecond, 4*malformedCount, func(ctx context.Context, n int) (string, error) {
+			return []faults.Fault{faults.NewInputs("malformed-events", 50*time.Millisecond, 4*scenariocheck.MalformedCount, func(ctx context.Context, n int) (string, error) {
 				switch i := n / 4; n % 4 {
 				case 0:
 					return "mail events", target.ProduceRecord(ctx, target.MailTopic(), mailEvents[i%len(mailEvents)], mailEvents[i%len(mailEvents)])
@@ -43,36 +43,5 @@ func malformedEvents() runner.Scenario {
 			})}
 		},
 		Expect: 20 * time.Second,
-	}
-}
-
-// malformedCount is how many mail events and messages are malformed, and half the number of the events.
-const malformedCount = 30
-
-var malformedEventsCheck = verify.Check{
-	Name:      "parked-and-alerted",
-	Statement: "Each malformed event has one alert, which names its place in the topic. Each malformed message is a dead letter.",
-	Run:       checkMalformedEvents,
-}
-
-func checkMalformedEvents(e *verify.Evidence, r *verify.Report) {
-	events, messages := 2*malformedCount, malformedCount
-	r.Looked(events + messages)
-	seen := map[string]int{}
-	for _, a := range e.Final.Alerts {
-		if a.Kind == "event-parked" {
-			seen[a.Key]++
-		}
-	}
-	if len(seen) != events {
-		wrongCount(e, r, "malformed-events", len(seen), events, fmt.Sprintf("%d of %d malformed events have an alert", len(seen), events))
-	}
-	for place, n := range seen {
-		if n > 1 {
-			r.Slowed(e.Lifetime(""), "", "the record at %s was alerted %d times", place, n)
-		}
-	}
-	if deadLetters := len(e.Final.DLQ); deadLetters != messages {
-		wrongCount(e, r, "malformed-events", deadLetters, messages, fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
 	}
 }

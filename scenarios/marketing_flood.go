@@ -6,6 +6,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
@@ -29,9 +30,9 @@ func marketingFlood() runner.Scenario {
 		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", "stop-is-honoured", "ticket-latency", "marketing-rate"),
 		System:     runner.FastSystem(),
 		Load:       runner.Load{Baseline: 110, Bookings: 6000, PerSecond: runner.TicketRate, Cancels: 750, UntilFaultsEnd: true},
-		FaultNames: []string{runner.FaultFlood},
+		FaultNames: []string{faults.FloodName},
 		Faults: func(env *runner.Env) []faults.Fault {
-			return []faults.Fault{runner.NewFullFlood(env, runner.FloodMails, besideFlood)}
+			return []faults.Fault{runner.NewFullFlood(env, scenariocheck.FloodMails, besideFlood)}
 		},
 	}
 	s.System.SendDeadline, s.System.Lease = 5*time.Second, 15*time.Second

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // The variants of marketing-flood with faults: while 50,000 marketing emails
@@ -32,7 +33,7 @@ func drawFloodSchedule(v runner.Variant, seed uint64) *runner.Schedule {
 	s := rapid.Custom(func(t *rapid.T) runner.Schedule {
 		// rapid prefers small numbers, but times must be uniform.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), seed))
-		s := runner.Schedule{Seed: seed, Variant: v.Name(), OneSender: true, Marketing: runner.FloodMails, BehindMarketing: true}
+		s := runner.Schedule{Seed: seed, Variant: v.Name(), OneSender: true, Marketing: scenariocheck.FloodMails, BehindMarketing: true}
 		s.NoSweeper = rapid.Bool().Draw(t, "no sweeper") // it would hide a ticket whose message waits behind marketing
 		var err error
 		if s.Customers, err = runner.DrawCustomers(r, floodCustomers, floodCustomerRate, false); err != nil {

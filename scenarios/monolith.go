@@ -9,6 +9,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // onMonolith returns the scenarios of monolithd, a system of one program and one database: those
@@ -48,7 +49,7 @@ func impatientCustomers() runner.Scenario {
 		Proves:   []string{"A1-02", "C-02", "LAB-C1", "LAB-C2", "LAB-C3", "TRAP-C1-1"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 500},
-		Checks:   append(runner.EveryEmail(), "cancel-is-honoured", cancelsMeetSends),
+		Checks:   append(runner.EveryEmail(), "cancel-is-honoured", scenariocheck.CancelsMeetSends),
 		System:   runner.FastSystem(),
 		Load:     runner.Load{Baseline: 20, Bookings: 500, PerSecond: 30},
 		Adjust: func(p *runner.Plan, r *rand.Rand) {

@@ -13,13 +13,11 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner"
-	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
 const (
-	faultPausedAfterClaim = "pause-after-claim"
-	takenRowGetsNoDot     = "taken-row-gets-no-dot"
 
 	// beforeMailFrom is the worker's last crash point before the mail server hears of the email. A worker that is paused
 	// any earlier learns of its loss when it stores the email's bytes.
@@ -42,12 +40,12 @@ func pausedAfterClaim() runner.Scenario {
 		Proves:     []string{"OB-02", "OB-07"},
 		Variants:   []runner.Variant{runner.AtMostOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     append(runner.EveryEmailWithEarlySweeper(), takenRowGetsNoDot, runner.NothingStaysUnknown, runner.ExactlyOnce),
+		Checks:     append(runner.EveryEmailWithEarlySweeper(), scenariocheck.TakenRowGetsNoDot, scenariocheck.NothingStaysUnknown, scenariocheck.ExactlyOnce),
 		System:     fastRetries(),
 		Load:       runner.Load{Baseline: 20, Bookings: 2500, PerSecond: runner.TicketRate, UntilFaultsEnd: true},
 		Expect:     50 * time.Second,
 		Quiesce:    fastRetriesQuiesce,
-		FaultNames: []string{faultPausedAfterClaim},
+		FaultNames: []string{faults.PausedAfterClaimName},
 	}
 	s.System.MailServices = 2
 	s.System.CrashPoints = true
@@ -63,7 +61,7 @@ func pausedAfterClaim() runner.Scenario {
 
 func pauseAfterClaim(env *runner.Env) faults.Outage {
 	victim := env.Sender()
-	o := faults.Outage{Title: faultPausedAfterClaim, Target: victim.Name(), Processes: []string{victim.Name()}, Cleanup: victim.Resume}
+	o := faults.Outage{Title: faults.PausedAfterClaimName, Target: victim.Name(), Processes: []string{victim.Name()}, Cleanup: victim.Resume}
 	target, ok := env.Target.(crashable)
 	if !ok {
 		o.Unavailable = errors.New("the target has no crash points")
@@ -126,40 +124,4 @@ func pauseUntilResent(ctx context.Context, env *runner.Env, target crashable) (k
 		}
 	}
 	return nil, ctx.Err()
-}
-
-var takenRowGetsNoDotCheck = verify.Check{
-	Name:      takenRowGetsNoDot,
-	Statement: "A worker that was resumed within its lease, after the log reader had taken its row, closes the session without the dot: the email has one copy.",
-	Run:       checkTakenRowGetsNoDot,
-}
-
-// checkTakenRowGetsNoDot needs a resumed worker that got as far as its 354, or the run has not tested the rule.
-func checkTakenRowGetsNoDot(e *verify.Evidence, r *verify.Report) {
-	hasStoppedBeforeDot := false
-	for _, f := range e.Faults {
-		if f.Name != faultPausedAfterClaim {
-			continue
-		}
-		for _, key := range f.Keys {
-			m := e.Mails[key]
-			isTaken := func(tr verify.Transition) bool { return tr.From == "SENDING" && tr.To == "PENDING" }
-			if m == nil || !slices.ContainsFunc(m.Transitions, isTaken) {
-				r.Find(verify.Invalid, key, "it was sent again, but the log reader has not taken its row from a running lease")
-				continue
-			}
-			r.Looked(1)
-			if copies := len(m.Copies()); copies != 1 {
-				wrongCopies(e, r, key, copies == 0, fmt.Sprintf("%d copies were stored; its worker was resumed after the log reader had taken its row", copies))
-			}
-			// A small body waits for the same check as its dot.
-			endsBeforeDot := func(a *evidence.Attempt) bool { return (a.Stage == "data" || a.Stage == "body") && a.DotAt == 0 }
-			if slices.ContainsFunc(m.Attempts, endsBeforeDot) {
-				hasStoppedBeforeDot = true
-			}
-		}
-	}
-	if !hasStoppedBeforeDot && !r.HasFindings() {
-		r.Find(verify.Invalid, "", "no resumed worker has begun to write its email")
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
@@ -17,8 +18,6 @@ const (
 
 	// limitedCampaign is far more than any of the limits lets through in a run.
 	limitedCampaign = 2000
-	// connectionTime is how long the mail server takes for each email where connections are the limit.
-	connectionTime = 200 * time.Millisecond
 	// quotaGone is how long the daily quota stays used up.
 	quotaGone = 15 * time.Second
 )
@@ -26,9 +25,9 @@ const (
 // providerLimits returns the scenarios in which the system, with its default settings, meets a limit
 // of its provider. Tickets need a third of what the limit allows, and marketing wants more than all of it.
 func providerLimits() []runner.Scenario {
-	full := underProviderLimit("", "Amazon SES accepts 14 emails a second, and 50,000 marketing emails wait", faults.ProviderRate, runner.FloodMails+limitedCampaign)
+	full := underProviderLimit("", "Amazon SES accepts 14 emails a second, and 50,000 marketing emails wait", faults.ProviderRate, scenariocheck.FloodMails+limitedCampaign)
 	full.Checks = append(full.Checks, "backlog-present")
-	full.MarketingWaiting = runner.FloodMails
+	full.MarketingWaiting = scenariocheck.FloodMails
 	full.Expect, full.Alone = 100*time.Second, true
 
 	short := underProviderLimit("-short", "Amazon SES accepts 14 emails a second, and 2,000 marketing emails wait", faults.ProviderRate, limitedCampaign)
@@ -41,7 +40,7 @@ func providerLimits() []runner.Scenario {
 	resend.Variants, resend.Expect = []runner.Variant{runner.IdempotentHTTP()}, 80*time.Second
 
 	parallel := underProviderLimit("-parallel", "Office 365 accepts three emails at a time", faults.ProviderParallel, limitedCampaign)
-	parallel.System.ServiceTime = connectionTime
+	parallel.System.ServiceTime = scenariocheck.ConnectionTime
 
 	return []runner.Scenario{
 		full, short, three, resend, parallel, connectionsLimited(), quotaUsedUp(),
@@ -55,13 +54,13 @@ func underProviderLimit(suffix, title, limit string, campaign int) runner.Scenar
 		Title:      title,
 		Proves:     []string{"AC6", "OB-10", "OB-11"},
 		Variants:   []runner.Variant{runner.AtLeastOnce()},
-		Minimums:   evidence.Minimums{Confirmed: floodSamples + 10, Faults: 2},
-		Checks:     append(runner.EveryEmail(), "stop-is-honoured", limitCostsNothing, ticketsUnderLimit, marketingGetsTheRest),
+		Minimums:   evidence.Minimums{Confirmed: scenariocheck.FloodSamples + 10, Faults: 2},
+		Checks:     append(runner.EveryEmail(), "stop-is-honoured", scenariocheck.LimitCostsNothing, scenariocheck.TicketsUnderLimit, scenariocheck.MarketingGetsTheRest),
 		System:     runner.NotifydDefaults(),
-		Load:       runner.Load{Baseline: 5, Bookings: 2000, PerSecond: allowedRates[limit] / 3, UntilFaultsEnd: true},
-		FaultNames: []string{limit, runner.FaultFlood},
+		Load:       runner.Load{Baseline: 5, Bookings: 2000, PerSecond: scenariocheck.AllowedRates[limit] / 3, UntilFaultsEnd: true},
+		FaultNames: []string{limit, faults.FloodName},
 		Faults: func(env *runner.Env) []faults.Fault {
-			return []faults.Fault{faults.ProviderLimit(limit, env.Mail), runner.NewFlooding(env, campaign, underLimit)}
+			return []faults.Fault{faults.ProviderLimit(limit, env.Mail), runner.NewFlooding(env, campaign, scenariocheck.UnderLimit)}
 		},
 		Quiesce: 4 * time.Minute,
 		Expect:  40 * time.Second,
@@ -71,9 +70,9 @@ func underProviderLimit(suffix, title, limit string, campaign int) runner.Scenar
 // connectionsLimited lets marketing open its connections before the first ticket.
 func connectionsLimited() runner.Scenario {
 	s := underProviderLimit("-connections", "the mail server grants three connections, and marketing comes first", faults.ProviderConnections, limitedCampaign)
-	s.System.ServiceTime, s.Load.Baseline = connectionTime, 0
+	s.System.ServiceTime, s.Load.Baseline = scenariocheck.ConnectionTime, 0
 	s.Faults = func(env *runner.Env) []faults.Fault {
-		campaign := runner.NewFlooding(env, limitedCampaign, underLimit)
+		campaign := runner.NewFlooding(env, limitedCampaign, scenariocheck.UnderLimit)
 		campaign.SubmitsFirst = true
 		return []faults.Fault{faults.ProviderLimit(faults.ProviderConnections, env.Mail), campaign}
 	}
@@ -83,7 +82,7 @@ func connectionsLimited() runner.Scenario {
 // quotaUsedUp does not stop its campaign: every email must arrive after the quota has returned.
 func quotaUsedUp() runner.Scenario {
 	s := underProviderLimit("-quota", "Gmail's daily quota is used up, and returns", faults.ProviderQuota, 0)
-	s.Checks = append(runner.EveryEmail(), limitCostsNothing, quotaReturns)
+	s.Checks = append(runner.EveryEmail(), scenariocheck.LimitCostsNothing, scenariocheck.QuotaReturns)
 	s.Load = runner.Load{Baseline: 5, Bookings: 120, PerSecond: 5}
 	s.Faults = func(env *runner.Env) []faults.Fault {
 		quota := env.Outage(faults.ProviderQuota, faults.Params{Lasts: quotaGone})
@@ -105,11 +104,11 @@ func ordersLimited() runner.Scenario {
 	const before, burst = 20, 2 * faults.SESRate
 	s := underProviderLimit("", "monolithd: Amazon SES accepts 14 emails a second, and twice as many orders arrive at once", faults.ProviderRate, 0)
 	s.Name, s.System = monolithPrefix+s.Name, runner.MonolithdDefaults()
-	s.Checks = append(runner.EveryEmail(), limitCostsNothing, ticketsUnderLimit)
-	s.Load.Bookings, s.Load.UntilFaultsEnd = floodSamples+burst, false
+	s.Checks = append(runner.EveryEmail(), scenariocheck.LimitCostsNothing, scenariocheck.TicketsUnderLimit)
+	s.Load.Bookings, s.Load.UntilFaultsEnd = scenariocheck.FloodSamples+burst, false
 	s.Adjust = func(p *runner.Plan, _ *rand.Rand) {
 		for i := range burst {
-			p.DuringFaults[floodSamples+i].At = p.DuringFaults[before].At
+			p.DuringFaults[scenariocheck.FloodSamples+i].At = p.DuringFaults[before].At
 		}
 		slices.SortStableFunc(p.DuringFaults, func(a, b runner.Booking) int { return cmp.Compare(a.At, b.At) })
 	}

@@ -3,6 +3,7 @@ package scenarios
 import (
 	"time"
 
+	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 )
 
@@ -10,7 +11,7 @@ import (
 // empty marketing queue, because without the sweeper the messages of a deleted queue are lost.
 func rabbitMQFaults() runner.Scenario {
 	s := infraScenario("rabbitmq-faults", "RabbitMQ loses a follower, then its majority, blocks publishers, moves a leader, ends consumers; a queue and a binding disappear",
-		"rabbitmq-follower-killed", faultMajority, "rabbitmq-publishers-blocked", "rabbitmq-leader-moved", "rabbitmq-consumers-cancelled",
+		"rabbitmq-follower-killed", faults.MajorityKilledName, "rabbitmq-publishers-blocked", "rabbitmq-leader-moved", "rabbitmq-consumers-cancelled",
 		"rabbitmq-consumer-timeout", "rabbitmq-topology-removed")
 	s.System.Env = runner.WithoutSweeper()
 	// An email is held for as long as rabbitmqctl takes to time its consumer out.

@@ -20,7 +20,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets"
-	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
@@ -31,8 +31,6 @@ const (
 	inputTimeout = time.Second
 	// inputBookings are confirmed in a second, beside the random input.
 	inputBookings = 4
-
-	growthBound = "services-do-not-grow"
 )
 
 // RandomInput makes random input from all sides for the length, default 3 minutes: requests, webhooks,
@@ -48,7 +46,7 @@ func RandomInput(length time.Duration) runner.Scenario {
 		Proves:     []string{"A2-12"},
 		Variants:   []runner.Variant{runner.AtLeastOnce(), runner.IdempotentHTTP()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     append(runner.EveryEmail(), growthBound),
+		Checks:     append(runner.EveryEmail(), scenariocheck.GrowthBound),
 		System:     system,
 		Load:       runner.Load{Baseline: 20, Bookings: 400 + int(2*inputBookings*length.Seconds()), PerSecond: inputBookings, UntilFaultsEnd: true},
 		FaultNames: []string{"random-input"},
@@ -237,22 +235,10 @@ func (i *randomInputs) Witness(ctx context.Context) (faults.Witness, error) {
 		_, metric, _ := strings.Cut(name, " ")
 		first, last := slices.Min(samples[:third]), slices.Min(samples[len(samples)-third:])
 		if last > 1.5*first+grows[metric] {
-			i.env.Findings.Breach(growthBound, "", fmt.Sprintf("%s rose from %.0f to %.0f", name, first, last))
+			i.env.Findings.Breach(scenariocheck.GrowthBound, "", fmt.Sprintf("%s rose from %.0f to %.0f", name, first, last))
 		}
 	}
 	return i.Inputs.Witness(ctx)
-}
-
-var growthCheck = verify.Check{
-	Name:      growthBound,
-	Statement: "Memory, goroutines and open files of the services do not grow with the random input.",
-	Run:       checkGrowth,
-}
-
-func checkGrowth(e *verify.Evidence, r *verify.Report) {
-	for _, f := range e.Faults {
-		r.Looked(f.Count)
-	}
 }
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }

@@ -3,7 +3,9 @@ package scenarios
 import (
 	"time"
 
+	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // reconcilePostfixLog has the kills, the lost replies and the log reader of [wholeFlood], with short timers and without the campaign.
@@ -15,8 +17,8 @@ func reconcilePostfixLog() runner.Scenario {
 		Variants:   []runner.Variant{runner.AtMostOnce()},
 		System:     runner.FastSystem(),
 		Drawn:      drawReconcilePostfixLog,
-		FaultNames: []string{runner.FaultReplyLost, runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring},
-		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt", runner.NothingStaysUnknown, runner.ExactlyOnce),
+		FaultNames: []string{faults.ReplyLostName, faults.KilledAfterStoringName, faults.KilledBeforeStoringName},
+		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt", scenariocheck.NothingStaysUnknown, scenariocheck.ExactlyOnce),
 		Expect:     50 * time.Second,
 	}
 }
@@ -29,11 +31,11 @@ func drawReconcilePostfixLog(v runner.Variant, seed uint64) *runner.Schedule {
 		Reconcile: runner.ByPostfixLog,
 		Generated: &runner.GeneratedCustomers{Count: 400, PerSecond: 16},
 		Faults: []runner.Scheduled{
-			{Name: runner.FaultReplyLost, Share: 0.2, Lasts: 20 * second},
+			{Name: faults.ReplyLostName, Share: 0.2, Lasts: 20 * second},
 			// The log has the Message-IDs of these two emails, which the mail server does not store.
-			{Name: runner.FaultKilledBeforeStoring, AtTicket: true, After: 2 * second},
-			{Name: runner.FaultKilledBeforeStoring, AtTicket: true, After: 6 * second},
-			{Name: runner.FaultKilledAfterStoring, AtTicket: true, After: 10 * second},
+			{Name: faults.KilledBeforeStoringName, AtTicket: true, After: 2 * second},
+			{Name: faults.KilledBeforeStoringName, AtTicket: true, After: 6 * second},
+			{Name: faults.KilledAfterStoringName, AtTicket: true, After: 10 * second},
 		},
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
@@ -30,7 +31,7 @@ func reconcileWebhook() runner.Scenario {
 	s.System.ReconcileEvery = 3 * time.Second
 	s.FaultNames, s.FaultsOf = append(s.FaultsOf(s.Variants[0]), faultWebhooks), nil
 	s.Minimums.Faults = len(s.FaultNames)
-	s.Checks = append(s.Checks, runner.BouncesAreReported, runner.ReportsAreRecorded)
+	s.Checks = append(s.Checks, scenariocheck.BouncesAreReported, scenariocheck.ReportsAreRecorded)
 	lose := s.Faults
 	s.Faults = func(env *runner.Env) []faults.Fault { return append(lose(env), newHooking(env)) }
 	return s
@@ -168,11 +169,14 @@ func (h *hooking) lie(ctx context.Context) error {
 		}
 		_ = resp.Body.Close() // nothing of it is read
 		if resp.StatusCode != http.StatusUnauthorized {
-			h.env.Findings.Breach(runner.BouncesAreReported, d.Key, "a webhook without any signature got "+resp.Status)
+			h.env.Findings.Breach(scenariocheck.BouncesAreReported, d.Key, "a webhook without any signature got "+resp.Status)
 		}
 	}
 	return nil
 }
+
+// reportBound is how long the booking service may take to report the last emails.
+const reportBound = 30 * time.Second
 
 // awaitReported waits until the booking service reports each bounce, at most reportBound. A bounce that is
 // never reported is a finding, not an error.
@@ -186,12 +190,12 @@ func (h *hooking) awaitReported(ctx context.Context) ([]string, error) {
 			if err != nil {
 				return nil, fmt.Errorf("reported status of the email of %s: %w", b.Recipient, err)
 			}
-			if status == bounced {
+			if status == scenariocheck.Bounced {
 				break
 			}
 			if time.Now().After(deadline) {
 				h.env.Missed(runner.MissedLimit{
-					From: began, To: evidence.Now(), Invariant: runner.BouncesAreReported, Key: keys[i],
+					From: began, To: evidence.Now(), Invariant: scenariocheck.BouncesAreReported, Key: keys[i],
 					Text: fmt.Sprintf("it bounced, and %s later the booking service still reports %q", reportBound, status),
 				})
 				break

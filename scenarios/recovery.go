@@ -20,7 +20,6 @@ import (
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets"
-	"mailproof/harness/verify"
 )
 
 const recoveryName, faultDataLost, groupSize = "recovery", "data-lost", 3
@@ -77,30 +76,6 @@ func recovery() runner.Scenario {
 	s.System.MaxAttempts, s.System.RetryDelays = 100, slices.Repeat([]time.Duration{3 * time.Second}, 99)
 	s.System.SendDeadline, s.System.Lease, s.System.SweepGrace, s.System.NeedsSweeper = 15*time.Second, 20*time.Second, 5*time.Second, true
 	return s
-}
-
-var recoveryAsPromisedCheck = verify.Check{
-	Name:      "recovery-as-promised",
-	Statement: "After the manual's recovery steps, every ticket has arrived. Only the emails that the manual names arrive twice, or although they were cancelled.",
-	Run:       checkRecoveryAsPromised,
-}
-
-func checkRecoveryAsPromised(e *verify.Evidence, r *verify.Report) {
-	for _, key := range e.Keys {
-		if m := e.Mails[key]; m.Confirmed() && len(e.Faults) == 1 && e.Faults[0].Witness != "" { // else the run is invalid
-			r.Looked(1)
-			copies, minCopies := len(m.Copies()), btoi(!m.MayBeCancelled())
-			maxCopies := minCopies + btoi(slices.Contains(e.Faults[0].Keys, key))
-			if copies < minCopies || copies > maxCopies {
-				text := fmt.Sprintf("the recipient has %d copies, and the manual promises %d to %d", copies, minCopies, maxCopies)
-				if copies < minCopies {
-					r.Behind(key, "%s", text)
-				} else {
-					r.Slowed(e.Resent(key), key, "%s", text)
-				}
-			}
-		}
-	}
 }
 
 // recovering is one run of a procedure. Its first error cancels ctx, and so ends the later steps.

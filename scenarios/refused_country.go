@@ -9,7 +9,9 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/faults/responses"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
@@ -27,7 +29,7 @@ func refusedCountry() runner.Scenario {
 		Proves:   []string{"AC6"},
 		Variants: []runner.Variant{runner.AtMostOnce()},
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:   append(runner.EveryEmail(), smsTakePart),
+		Checks:   append(runner.EveryEmail(), scenariocheck.SMSTakePart),
 		System:   runner.FastSystem(),
 		Load:     runner.Load{Baseline: 10, Bookings: 300, PerSecond: 16},
 		Adjust: func(p *runner.Plan, _ *rand.Rand) {
@@ -35,7 +37,7 @@ func refusedCountry() runner.Scenario {
 				if i < refusedNumbers {
 					p.DuringFaults[i].Phone = fmt.Sprintf("%s%02d", refusedPrefix, i)
 				} else if i%8 == 0 {
-					p.DuringFaults[i].Phone = runner.PhoneNumber(acceptedNumber, i)
+					p.DuringFaults[i].Phone = responses.PhoneNumber(responses.AcceptedNumber, i)
 				}
 			}
 		},

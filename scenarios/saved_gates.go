@@ -9,6 +9,7 @@ import (
 	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // firstCriterion is what decided a criterion in the first release: the variants of one scenario,
@@ -108,7 +109,7 @@ func formerCombined() Criterion {
 		ID: combinedID, Text: "kills, lost replies and cancellations that arrive before their confirmation, behind 50k marketing emails: nothing lost, nothing twice",
 		Scenario: floodName, variants: policies(runner.Scenario{Variants: floodFaultVariants()}),
 		By: []string{
-			"nothing-lost", "duplicates-explained", "cancel-is-honoured", "backlog-present", runner.FaultsMeetFlood, runner.UntouchedStayFast, runner.TicketsGoFirst,
+			"nothing-lost", "duplicates-explained", "cancel-is-honoured", "backlog-present", scenariocheck.FaultsMeetFlood, scenariocheck.UntouchedStayFast, scenariocheck.TicketsGoFirst,
 		},
 		Figure: results.combined,
 	}

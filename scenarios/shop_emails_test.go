@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 func TestTheShopsExampleRequiresEachEmailExactlyOnce(t *testing.T) {
@@ -16,7 +17,7 @@ func TestTheShopsExampleRequiresEachEmailExactlyOnce(t *testing.T) {
 	require.ErrorContains(t, runner.CheckTemplates(nil, example), "--env MONOLITHD_TEMPLATES=FOLDER")
 	s, err := example.Scenario("shop")
 	require.NoError(t, err)
-	require.Subset(t, s.Checks, []string{runner.ExactlyOnce, "transactions-are-kept", "commit-is-prompt"})
+	require.Subset(t, s.Checks, []string{scenariocheck.ExactlyOnce, "transactions-are-kept", "commit-is-prompt"})
 }
 
 func TestATransactionThatCannotBeRun(t *testing.T) {

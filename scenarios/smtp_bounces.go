@@ -15,18 +15,13 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner"
-	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
 const (
-	faultSMTPBounces     = "smtp-bounces"
-	campaignAfterBounces = "campaign-after-bounces"
-	bouncedSentAgain     = "bounced-sent-again"
-	bouncesSuppress      = "only-bad-addresses-suppressed"
-
-	// The beginnings of the addresses whose tickets come back.
-	unknownUser, fullMailbox, blockedByPolicy, complainer = "unknown-user", "full-mailbox", "blocked", "complainer"
+	faultSMTPBounces = "smtp-bounces"
+	bouncedSentAgain = "bounced-sent-again"
 )
 
 // smtpBounces lets the mail server accept tickets and return them a second later, while the mail service
@@ -35,12 +30,12 @@ const (
 func smtpBounces() runner.Scenario {
 	outages := []string{"postgres-connections-reset", "mail-service-killed", "postgres-killed"}
 	s := infraScenario("smtp-bounces", "accepted emails bounce while notifyd and Postgres are killed; a campaign follows",
-		append([]string{faultSMTPBounces, campaignAfterBounces, bouncedSentAgain}, outages...)...)
+		append([]string{faultSMTPBounces, scenariocheck.CampaignAfterBounces, bouncedSentAgain}, outages...)...)
 	s.Proves = []string{"A2-14"}
-	s.Checks = append(runner.EveryEmail(), runner.BouncesAreReported, runner.ReportsAreRecorded, bouncesSuppress, "commands-are-true")
+	s.Checks = append(runner.EveryEmail(), scenariocheck.BouncesAreReported, scenariocheck.ReportsAreRecorded, scenariocheck.BouncesSuppress, "commands-are-true")
 	s.System.Proxies, s.System.BounceEmails = true, true
 	s.Adjust = func(p *runner.Plan, _ *rand.Rand) {
-		kinds := []string{unknownUser, fullMailbox, blockedByPolicy, complainer}
+		kinds := []string{scenariocheck.UnknownUser, scenariocheck.FullMailbox, scenariocheck.BlockedByPolicy, scenariocheck.Complainer}
 		for i := range p.DuringFaults {
 			if i%6 < len(kinds) {
 				p.DuringFaults[i].Recipient = fmt.Sprintf("%s%04d@customers.test", kinds[i%6], i+1)
@@ -54,7 +49,7 @@ func smtpBounces() runner.Scenario {
 			steps = append(steps, env.Outage(name, usual))
 		}
 		steps = append(steps, faults.Outage{
-			Title: campaignAfterBounces, Target: "mail service",
+			Title: scenariocheck.CampaignAfterBounces, Target: "mail service",
 			Inject: func(ctx context.Context) (faults.Witness, error) { return submitAfterBounces(ctx, env, rules) },
 		}, env.Outage(bouncedSentAgain, usual))
 		settle := func(ctx context.Context) error {
@@ -69,13 +64,13 @@ func smtpBounces() runner.Scenario {
 
 func bounceRules() []smtp.Rule {
 	bounce := smtp.On(smtp.StageLifecycle, smtp.Bounce)
-	policy := bounce.ID(blockedByPolicy).To(blockedByPolicy + "*").Text("Message refused").Rule()
+	policy := bounce.ID(scenariocheck.BlockedByPolicy).To(scenariocheck.BlockedByPolicy + "*").Text("Message refused").Rule()
 	policy.Action.Enhanced = "5.7.1"
 	return []smtp.Rule{
-		bounce.ID(unknownUser).To(unknownUser + "*").Rule(),
-		bounce.ID(fullMailbox).To(fullMailbox + "*").Error("Transient").Rule(),
+		bounce.ID(scenariocheck.UnknownUser).To(scenariocheck.UnknownUser + "*").Rule(),
+		bounce.ID(scenariocheck.FullMailbox).To(scenariocheck.FullMailbox + "*").Error("Transient").Rule(),
 		policy,
-		smtp.On(smtp.StageLifecycle, smtp.Complain).ID(complainer).To(complainer + "*").Rule(),
+		smtp.On(smtp.StageLifecycle, smtp.Complain).ID(scenariocheck.Complainer).To(scenariocheck.Complainer + "*").Rule(),
 		// The report then races with the next attempt, whose copy comes back too.
 		smtp.On(smtp.StageStored, smtp.Drop).ID("loses-250").First(1).Chance(0.1).Rule(),
 	}
@@ -83,7 +78,7 @@ func bounceRules() []smtp.Rule {
 
 // submitAfterBounces ends the rules, and writes to everybody whose ticket was stored until then.
 func submitAfterBounces(ctx context.Context, env *runner.Env, rules *faults.MailRules) (faults.Witness, error) {
-	campaign := runner.NewMarketing(env, campaignAfterBounces, "", 0)
+	campaign := runner.NewMarketing(env, scenariocheck.CampaignAfterBounces, "", 0)
 	for _, a := range env.Mail.Ledger() {
 		if a.Stored && !a.Open() && strings.HasSuffix(a.Recipient, "@customers.test") && !slices.Contains(campaign.Recipients, a.Recipient) {
 			campaign.Add(a.Recipient)
@@ -101,7 +96,7 @@ func submitAfterBounces(ctx context.Context, env *runner.Env, rules *faults.Mail
 }
 
 func awaitBounces(ctx context.Context, env *runner.Env) error {
-	ctx, cancel := context.WithTimeout(ctx, recoveryBound)
+	ctx, cancel := context.WithTimeout(ctx, scenariocheck.RecoveryBound)
 	defer cancel()
 	wait := overdue.Begin(overdue.Response)
 	err := infra.Until(ctx, recoveryPoll, func() (bool, error) {
@@ -113,38 +108,4 @@ func awaitBounces(ctx context.Context, env *runner.Env) error {
 		return wait.Ended(ctx, fmt.Errorf("the system has not accepted every bounce: %w", err))
 	}
 	return err
-}
-
-var onlyBadAddressesSuppressedCheck = verify.Check{
-	Name:      bouncesSuppress,
-	Statement: "After a hard bounce or a complaint, no later campaign goes to the address. It goes to everybody else, also after a soft bounce.",
-	Run:       checkOnlyBadAddressesSuppressed,
-}
-
-func checkOnlyBadAddressesSuppressed(e *verify.Evidence, r *verify.Report) {
-	bad := map[string]bool{}
-	for _, a := range e.Attempts {
-		suppresses := strings.HasPrefix(a.Recipient, unknownUser) || strings.HasPrefix(a.Recipient, complainer)
-		if suppresses && strings.Contains(a.Fault, "lifecycle:") {
-			bad[a.Recipient] = true
-		}
-	}
-	for _, key := range e.Keys {
-		m := e.Mails[key]
-		if m.Campaign != campaignAfterBounces {
-			continue
-		}
-		r.Looked(1)
-		switch to := m.Ops[0].Recipient; {
-		case bad[to] && len(m.Attempts) > 0:
-			r.Breach(key, "%s", "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
-		case !bad[to] && len(m.Attempts) == 0:
-			text := "the campaign left out " + to + ", which had no hard bounce and no complaint"
-			if m.Confirmed() {
-				r.Behind(key, "%s", text)
-			} else {
-				r.Find(verify.Invalid, key, "%s", text) // the campaign was never acknowledged
-			}
-		}
-	}
 }

@@ -1,19 +1,16 @@
 package scenarios
 
 import (
-	"fmt"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
-	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
-	refusedName      = "smtp-refuses-connections"
-	idleWhileRefused = "idle-while-refused"
-	refusedCPU       = runner.MailService + " CPU, connections refused"
+	refusedName = "smtp-refuses-connections"
 )
 
 // smtpRefusesConnections is the other half of AC8. A refused connection fails at once and costs no
@@ -27,7 +24,7 @@ func smtpRefusesConnections() runner.Scenario {
 		Proves:     []string{"AC8", "M6-10"},
 		Variants:   []runner.Variant{runner.AtLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     append(runner.EveryEmail(), idleWhileRefused),
+		Checks:     append(runner.EveryEmail(), scenariocheck.IdleWhileRefused),
 		System:     runner.FastSystem(),
 		Load:       runner.Load{Baseline: 30, Bookings: 300, PerSecond: 20},
 		Expect:     40 * time.Second,
@@ -38,11 +35,3 @@ func smtpRefusesConnections() runner.Scenario {
 		},
 	}
 }
-
-var idleWhileRefusedCheck = verify.Check{
-	Name:      idleWhileRefused,
-	Statement: fmt.Sprintf("While the mail server refuses connections, notifyd uses less than %d %% of a core (AC8).", maxCPU),
-	Run:       checkIdleWhileRefused,
-}
-
-func checkIdleWhileRefused(e *verify.Evidence, r *verify.Report) { checkCPU(e, r, refusedCPU) }

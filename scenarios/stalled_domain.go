@@ -10,6 +10,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
@@ -30,7 +31,7 @@ func stalledDomain() runner.Scenario {
 		Proves:   []string{"AC6", "M6-01"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 3},
-		Checks:   append(runner.EveryEmail(), runner.OthersStayFast),
+		Checks:   append(runner.EveryEmail(), scenariocheck.OthersStayFast),
 		System:   runner.FastSystem(),
 		Load:     runner.Load{Baseline: 20, Bookings: 300, PerSecond: 25},
 		Adjust: func(p *runner.Plan, _ *rand.Rand) {
@@ -40,7 +41,7 @@ func stalledDomain() runner.Scenario {
 				}
 			}
 		},
-		FaultNames: []string{runner.FaultFlood, "marketing-rejected", runner.FaultDomain},
+		FaultNames: []string{faults.FloodName, "marketing-rejected", runner.FaultDomain},
 		Expect:     40 * time.Second,
 	}
 	s.System.ReplyDeadline = 3 * slowDot

@@ -7,7 +7,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const wholeFloodName = "whole-flood"
@@ -27,7 +29,7 @@ func wholeFlood() runner.Scenario {
 		Variants:       []runner.Variant{runner.DefaultPolicies(), runner.AtMostOnce(), runner.IdempotentHTTP()},
 		System:         runner.NotifydDefaults(),
 		Drawn:          drawWholeFlood,
-		FaultNames:     []string{runner.FaultFlood, runner.FaultReplyLost, runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring, runner.FaultCustomersCancel},
+		FaultNames:     []string{faults.FloodName, faults.ReplyLostName, faults.KilledAfterStoringName, faults.KilledBeforeStoringName, faults.CustomersCancelName},
 		Checks:         append(wholeFloodChecks(runner.DefaultPolicies()), wholeFloodValidity()...),
 		ValidityChecks: wholeFloodValidity(),
 		Expect:         150 * time.Second,
@@ -39,15 +41,15 @@ func wholeFlood() runner.Scenario {
 // wholeFloodChecks are the assertions. A run takes them from its schedule, and a test keeps both lists equal.
 func wholeFloodChecks(v runner.Variant) []string {
 	all := append(
-		runner.EveryEmail(),          // above all: no email is missing without an alert, and none arrives twice against its policy
-		"cancel-is-honoured",         // no attempt begins after its cancellation was stored
-		"cancel-is-prompt",           // nor more than 15 s after it was acknowledged
-		runner.CancellationsOvertake, // the run is INVALID unless some cancellation did arrive before its confirmation
-		"campaign-delivered",         // the marketing emails arrive too
-		runner.AllTicketsFast,        // the P95 of the tickets that were not cancelled is below 5 s, whatever fault they met
+		runner.EveryEmail(),                 // above all: no email is missing without an alert, and none arrives twice against its policy
+		"cancel-is-honoured",                // no attempt begins after its cancellation was stored
+		"cancel-is-prompt",                  // nor more than 15 s after it was acknowledged
+		scenariocheck.CancellationsOvertake, // the run is INVALID unless some cancellation did arrive before its confirmation
+		"campaign-delivered",                // the marketing emails arrive too
+		scenariocheck.AllTicketsFast,        // the P95 of the tickets that were not cancelled is below 5 s, whatever fault they met
 	)
 	if !v.HTTP { // the log reader resolves what the kills and the lost replies leave unresolved
-		all = append(all, runner.NothingStaysUnknown, runner.ExactlyOnce)
+		all = append(all, scenariocheck.NothingStaysUnknown, scenariocheck.ExactlyOnce)
 	}
 	return all
 }
@@ -55,8 +57,8 @@ func wholeFloodChecks(v runner.Variant) []string {
 // wholeFloodValidity makes a run INVALID unless it did what this file says.
 func wholeFloodValidity() []string {
 	return []string{
-		floodIsWhole,     // 50,000 emails, of which at least a third waited at the first ticket
-		faultsHitTickets, // each aimed fault hit the send of a ticket
+		scenariocheck.FloodIsWhole,     // 50,000 emails, of which at least a third waited at the first ticket
+		scenariocheck.FaultsHitTickets, // each aimed fault hit the send of a ticket
 	}
 }
 
@@ -68,11 +70,11 @@ func drawWholeFlood(v runner.Variant, seed uint64) *runner.Schedule {
 			Seed:            seed,
 			Variant:         v.Name(),
 			DefaultSettings: true,
-			Marketing:       runner.FloodMails, // 50,000
+			Marketing:       scenariocheck.FloodMails, // 50,000
 			WholeCampaign:   true,
 			Generated:       drawWholeFloodCustomers(t),
 			Faults:          drawWholeFloodFaults(t, moments),
-			P95Limit:        runner.Duration(runner.TicketP95Limit), // 5 s
+			P95Limit:        runner.Duration(scenariocheck.TicketP95Limit), // 5 s
 		}
 	}).Example(int(seed))
 	if !v.HTTP { // SMTP has no idempotency key, so "notifyd unknown reconcile --postfix-log" reads the server's log
@@ -95,11 +97,11 @@ func drawWholeFloodCustomers(t *rapid.T) *runner.GeneratedCustomers {
 func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []runner.Scheduled {
 	// Throughout the campaign, the mail server stores some emails and hangs up without a reply.
 	share := float64(rapid.IntRange(2, 5).Draw(t, "lost replies in a thousand")) / 1000
-	all := []runner.Scheduled{{Name: runner.FaultReplyLost, Share: share}}
+	all := []runner.Scheduled{{Name: faults.ReplyLostName, Share: share}}
 
 	// Three to five times, a notifyd gets SIGKILL while it sends a ticket, and restarts. At least one kill comes
 	// before the mail server has stored the ticket, and one after.
-	kinds := []string{runner.FaultKilledAfterStoring, runner.FaultKilledBeforeStoring}
+	kinds := []string{faults.KilledAfterStoringName, faults.KilledBeforeStoringName}
 	kills := append(rapid.SliceOfN(rapid.SampledFrom(kinds), 1, 3).Draw(t, "further kills"), kinds...)
 	for i, name := range rapid.Permutation(kills).Draw(t, "order of the kills") {
 		all = append(all, drawAimed(name, moments, i, len(kills)))
@@ -108,12 +110,12 @@ func drawWholeFloodFaults(t *rapid.T, moments *rand.Rand) []runner.Scheduled {
 	// The share above may miss every ticket, so two to four tickets lose their reply for certain.
 	replies := rapid.IntRange(2, 4).Draw(t, "tickets that lose their reply")
 	for i := range replies {
-		all = append(all, drawAimed(runner.FaultReplyLost, moments, i, replies))
+		all = append(all, drawAimed(faults.ReplyLostName, moments, i, replies))
 	}
 
 	// Once, a customer cancels while the mail server holds the ticket. The mail server then defers the ticket, and no
 	// retry may follow.
-	return append(all, drawAimed(runner.FaultCustomersCancel, moments, 0, 1))
+	return append(all, drawAimed(faults.CustomersCancelName, moments, 0, 1))
 }
 
 // drawAimed aims a fault at a ticket, in the i-th of n equal parts of the backlog that the upload has left. It spares

@@ -327,7 +327,7 @@ func runChosen(ctx context.Context, binary string, f chaosFlags, chosen []runner
 		soFar.Search = &summary.Search{Verdict: verify.Undecided, Reason: "it has not run yet", Left: true}
 	}
 	r := runner.Runner{
-		Launcher: infra, Checks: scenarios.Checks(), Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
+		Launcher: infra, Dir: dir, Seed: f.seed, Clock: evidence.Now, Began: began, DisabledFaults: f.disabled, NoTraffic: f.noTraffic,
 		Queue: queue.New(capacity), Earlier: soFar,
 		Save:  func(sum summary.Run) { _ = save(dir, sum) }, // the last one says what went wrong
 		Again: func(variants ...string) string { return f.again(binary, variants...) }, Watch: show,

@@ -419,7 +419,7 @@ func (p *planter) plant(ctx context.Context, m mutants.Mutant, seed uint64, out 
 		return summary.Run{}, err
 	}
 	r := runner.Runner{
-		Launcher: infra, Checks: scenarios.Checks(), Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true, Earlier: summary.Run{Program: version()},
+		Launcher: infra, Dir: dir, Seed: run.seed, Clock: evidence.Now, EndStalled: true, Earlier: summary.Run{Program: version()},
 		Again: func(variants ...string) string { return run.again(p.binary, variants...) }, Watch: show,
 	}
 	sum, err := r.Run(ctx, []runner.Scenario{scenario})

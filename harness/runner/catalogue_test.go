@@ -18,14 +18,13 @@ import (
 	"mailproof/harness/runner"
 	"mailproof/harness/targets/settings"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/docgen"
 	"mailproof/internal/freememory"
 	"mailproof/scenarios"
 )
 
 // The tests of this file hold the catalogue's scenarios to rules that only this package knows.
-
-func init() { runner.ScenarioChecks = scenarios.Checks() }
 
 func fromCatalogue(t *testing.T, name string) runner.Scenario {
 	t.Helper()
@@ -119,15 +118,15 @@ func TestAVariantThatCannotRunIsSkippedWithItsReason(t *testing.T) {
 func TestDefaultPoliciesPromiseOneCopyOnlyWithTheDefaultTimers(t *testing.T) {
 	t.Parallel()
 	drawn := fromCatalogue(t, "whole-flood").For(runner.DefaultPolicies(), 7)
-	require.Contains(t, drawn.Checks, runner.ExactlyOnce)
+	require.Contains(t, drawn.Checks, scenariocheck.ExactlyOnce)
 	require.NotContains(t, drawn.System.Env, runner.MarketingPolicy)
 
 	shortTimers := *drawn.Schedule
 	shortTimers.DefaultSettings = false
-	require.NotContains(t, shortTimers.Checks(), runner.ExactlyOnce)
+	require.NotContains(t, shortTimers.Checks(), scenariocheck.ExactlyOnce)
 	earlierVariant := *drawn.Schedule
 	earlierVariant.Variant = runner.AtLeastOnce().Name()
-	require.NotContains(t, earlierVariant.Checks(), runner.ExactlyOnce)
+	require.NotContains(t, earlierVariant.Checks(), scenariocheck.ExactlyOnce)
 }
 
 func TestAScheduleThatCannotFitIntoMemoryIsRefused(t *testing.T) {

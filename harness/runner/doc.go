@@ -8,7 +8,7 @@
 // A variant that reads Postfix's log also has the phase reconcile, after heal. [Evaluator] finds the
 // verdict from the saved files alone. A [Schedule] describes load and faults as data, and becomes a scenario.
 //
-// The package knows no scenario. Package scenarios lists them, and supplies their checks as a [CheckTable].
+// The package knows no scenario. Package scenarios lists them.
 //
 //	scenario.go    what a scenario can say
 //	launcher.go    starts the system, and gives the faults an [Env]

@@ -14,14 +14,13 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // Evaluator evaluates saved evidence.
 type Evaluator struct {
 	// Scenarios are those that a run can hold. They tell which variants may have been skipped.
 	Scenarios []Scenario
-	// Checks may be nil. A history that names a check which is not there is an error of the harness.
-	Checks []verify.Check
 }
 
 // evaluate evaluates the evidence in a variant's folder by the checks that its history
@@ -38,7 +37,7 @@ func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 	e := verify.NewEvidence(h, verify.ColumnsOf(h))
 	checked := verify.Result{Verdict: verify.Invalid, Figures: verify.Figures{Measured: found.Measured}}
 	if !found.NeverReady {
-		checked = verify.Evaluate(e, found.Measured, ev.Checks...)
+		checked = verify.Evaluate(e, found.Measured, scenariocheck.All()...)
 	}
 	figures := checked.Figures
 	result := summary.Scenario{
@@ -47,7 +46,7 @@ func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 		Outcomes: checked.Outcomes, Marketing: checked.Marketing, Hits: checked.Hits, PostfixLog: figures.PostfixLog, Overtaken: figures.Overtaken,
 		Measured: figures.Measured, Headline: figures.Headline, P95: figures.P95, Dir: filepath.Base(dir), Evidence: history, Runner: own,
 	}
-	if checked.Marketing.Confirmed >= FloodMails {
+	if checked.Marketing.Confirmed >= scenariocheck.FloodMails {
 		result.Flood = floodFigure(e)
 	}
 	for _, f := range found.WithVerdicts(e) {
@@ -73,7 +72,7 @@ func (ev Evaluator) evaluate(dir string) (summary.Scenario, error) {
 		tooSlow(&result, why)
 	}
 	summary.FromHistory(e, &result)
-	result.Seconds = Seconds(h.End - h.Start)
+	result.Seconds = evidence.Seconds(h.End - h.Start)
 	if exists(filepath.Join(dir, ScheduleFile)) {
 		result.Schedule = ScheduleFile
 	}

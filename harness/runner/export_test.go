@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"mailproof/harness/summary"
-	"mailproof/harness/verify"
 	"mailproof/internal/freememory"
 )
 
@@ -24,9 +23,6 @@ var (
 	Skipped     = skipped
 	VariablesOf = variablesOf
 )
-
-// ScenarioChecks is set there, for the tests inside the package.
-var ScenarioChecks []verify.Check
 
 func (s Schedule) Checks() []string                           { return s.checks() }
 func (s Schedule) MemoryProblem(free freememory.Amount) error { return s.memoryProblem(free) }

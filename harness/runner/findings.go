@@ -13,14 +13,10 @@ import (
 	"mailproof/harness/verify"
 )
 
-// Parameters of the history that only this package and the scenarios' checks read.
+// Parameters of the history that only this package reads.
 const (
 	paramTitle   = "title"
 	paramVariant = "cell" // the variant's name, where that is not the policy
-	// ParamWaiting holds [Scenario.MarketingWaiting].
-	ParamWaiting = "marketing-waiting"
-	// ParamP95Limit holds the limit for the p95 of all tickets.
-	ParamP95Limit = "p95-limit"
 )
 
 // runnerFile holds what only the runner can know, beside the history.

@@ -6,6 +6,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/faults/responses"
 	"mailproof/harness/targets"
 )
 
@@ -14,13 +15,13 @@ func (env *Env) cancellers(id, domain string) []faults.Canceller {
 	c, r := NewClients(env.Target, evidence.Now, env.Record), env.Rand(id)
 	named := func(name string, n Notification) Notification {
 		if n.Key, n.To = id+"."+name, id+"."+name+"@"+domain; n.SMS {
-			n.To = PhoneNumber(0, r.IntN(1e7))
+			n.To = responses.PhoneNumber(0, r.IntN(1e7))
 		}
 		return n
 	}
 	b := Booking{ID: DrawUUID(r), Recipient: id + "@" + domain}
 	if env.System.SMS {
-		c.target.(notifier).BySMS(b.ID, PhoneNumber(0, r.IntN(1e7)), false)
+		c.target.(notifier).BySMS(b.ID, responses.PhoneNumber(0, r.IntN(1e7)), false)
 	}
 	invoice := named("invoice", Notification{Kafka: true, OneBatch: true})
 	later := []Notification{

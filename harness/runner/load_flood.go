@@ -9,47 +9,38 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
 const (
-	// FaultFlood is the name of a [Flooding].
-	FaultFlood = "flood"
-	// FloodMails is the size of the combined test's campaign. In AC6, this many emails must wait whenever tickets are measured.
-	FloodMails = 50_000
 	// providerTime is how long the mail server takes for each email. A connection then sends 10
 	// emails a second, so the pools matter.
 	providerTime = 100 * time.Millisecond
 	// Each worker has its own connection. The ticket workers can send 80 emails a second, or 20 on
 	// a slow machine, which is twice the load. If the 128 marketing workers shared their
 	// connections, tickets would get 7 a second, less than the load.
-	ticketWorkers    = 8
-	MarketingWorkers = 128
-	TicketRate       = 10
+	ticketWorkers = 8
+	TicketRate    = 10
 	// requestWorkers is the system's default for the urgent and for the other lane of requests.
 	requestWorkers = 4
 	// slowSends of each lane may have connections beside these.
 	slowSends         = 4
 	marketingPrefetch = 10
-	// MarketingRate is the system's limit for marketing emails, per second.
-	MarketingRate = 50
 	// usualHandOver is how long marketing is expected to be sent before all of it is accepted. On a
 	// slower machine, up to moreCalls make up for what was sent meanwhile.
 	usualHandOver = 40 * time.Second
 	moreCalls     = 3
-	// TicketsLeft is how long the last tickets may take before the campaign is
-	// stopped all the same.
-	TicketsLeft = 30 * time.Second
 )
 
 // WithFlood gives a scenario the system for [NewFullFlood].
 func WithFlood(s *Scenario) {
-	s.MarketingWaiting = FloodMails
+	s.MarketingWaiting = scenariocheck.FloodMails
 	s.Quiesce, s.Expect, s.Alone = 4*time.Minute, 80*time.Second, true
 	// Longer than the backlog lasts, also on a machine that takes ten minutes for
 	// the hand-over.
 	s.System.SweepGrace = 20 * time.Minute
-	s.System.ServiceTime, s.System.Connections = providerTime, ticketWorkers+MarketingWorkers+2*slowSends
+	s.System.ServiceTime, s.System.Connections = providerTime, ticketWorkers+scenariocheck.MarketingWorkers+2*slowSends
 	if s.System.OwnTemplates {
 		s.System.Connections += 2 * (requestWorkers + slowSends)
 	}
@@ -57,10 +48,10 @@ func WithFlood(s *Scenario) {
 	maps.Copy(env, s.System.Env)
 	maps.Copy(env, map[string]string{
 		"NOTIFYD_TICKET_CONSUMERS":    fmt.Sprint(ticketWorkers),
-		"NOTIFYD_MARKETING_CONSUMERS": fmt.Sprint(MarketingWorkers),
+		"NOTIFYD_MARKETING_CONSUMERS": fmt.Sprint(scenariocheck.MarketingWorkers),
 		"NOTIFYD_MARKETING_PREFETCH":  fmt.Sprint(marketingPrefetch),
 		"NOTIFYD_SLOW_SENDS":          fmt.Sprint(slowSends),
-		"NOTIFYD_MARKETING_RATE":      fmt.Sprint(MarketingRate),
+		"NOTIFYD_MARKETING_RATE":      fmt.Sprint(scenariocheck.MarketingRate),
 	})
 	s.System.Env = env
 }
@@ -85,15 +76,15 @@ func NewFlooding(env *Env, emails int, beside time.Duration) *Flooding {
 
 // NewFullFlood submits so many emails that this many still wait in the queue when the campaign is stopped.
 func NewFullFlood(env *Env, waiting int, beside time.Duration) *Flooding {
-	sentIn := func(d time.Duration) int { return MarketingRate * int(d.Seconds()) }
+	sentIn := func(d time.Duration) int { return scenariocheck.MarketingRate * int(d.Seconds()) }
 	// Each worker holds its prefetch, and the rate limit saves up one email for each.
-	unsent := waiting + MarketingWorkers*(marketingPrefetch+2) + sentIn(beside+TicketsLeft)
+	unsent := waiting + scenariocheck.MarketingWorkers*(marketingPrefetch+2) + sentIn(beside+scenariocheck.TicketsLeft)
 	f := NewFlooding(env, unsent+sentIn(usualHandOver), beside)
 	f.unsent = unsent
 	return f
 }
 
-func (*Flooding) Name() string { return FaultFlood }
+func (*Flooding) Name() string { return faults.FloodName }
 
 func (*Flooding) Target() string { return "campaign" }
 
@@ -142,7 +133,7 @@ func (f *Flooding) submit(ctx context.Context) error {
 		if f.unsent == 0 || short <= 0 || call == moreCalls {
 			return nil
 		}
-		readers = NewMarketing(f.env, f.ID, fmt.Sprintf("later%d-", call), short+short/2+5*MarketingRate)
+		readers = NewMarketing(f.env, f.ID, fmt.Sprintf("later%d-", call), short+short/2+5*scenariocheck.MarketingRate)
 	}
 }
 
@@ -150,7 +141,7 @@ func (f *Flooding) submit(ctx context.Context) error {
 func (f *Flooding) Remove(ctx context.Context) error {
 	err := f.Task.Remove(ctx)
 	defer f.DoneReading()
-	for deadline := time.Now().Add(TicketsLeft); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(scenariocheck.TicketsLeft); time.Now().Before(deadline); {
 		n, err := f.env.PendingTickets(ctx)
 		drained := err == nil && n == 0
 		if drained || !sleep.For(ctx, PollEvery) {

@@ -263,6 +263,3 @@ func (p Plan) MayExpire() (count int) {
 	}
 	return count
 }
-
-// PhoneNumber returns the n-th number of a kind. No country has the code 999.
-func PhoneNumber(kind, n int) string { return fmt.Sprintf("+999%d%07d", kind, n) }

@@ -12,6 +12,7 @@ import (
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/overdue"
 	"mailproof/harness/runner/internal/maillog"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
@@ -19,8 +20,6 @@ const (
 	// These files of a variant's folder have the reader's input and its output. The log begins in the rotated file.
 	maillogFile        = "postfix.log"
 	rotatedMaillogFile = maillogFile + ".1"
-	// ReaderOutputFile holds what the log reader prints.
-	ReaderOutputFile = "log-reader.log"
 
 	feedEvery = 100 * time.Millisecond
 	// The log is rotated once, when it has grown so many times. That is after 8 s or more of traffic.
@@ -61,7 +60,7 @@ func (c *variantInfra) startLogReader(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the input of the log reader: %w", err)
 	}
-	output := filepath.Join(dir, ReaderOutputFile)
+	output := filepath.Join(dir, scenariocheck.ReaderOutputFile)
 	process, err := c.stack.Guardian().Launch(ctx, guardian.Command{
 		Path: program, Args: []string{"unknown", "reconcile", "--postfix-log", filepath.Join(dir, maillogFile), "--follow", "--complete"},
 		Env: c.target.Environment(service), Stdout: output, Stderr: output,

@@ -20,6 +20,7 @@ import (
 	"mailproof/harness/summary"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
@@ -107,7 +108,7 @@ func (x *variantRun) evaluate(ctx context.Context) summary.Scenario {
 	if err := x.findings.save(x.dir); err != nil {
 		return x.broken(ctx, err)
 	}
-	result, err := Evaluator{Checks: x.runner.Checks}.evaluate(x.dir)
+	result, err := Evaluator{}.evaluate(x.dir)
 	if err != nil {
 		return x.broken(ctx, fmt.Errorf("evaluate: %w", err))
 	}
@@ -238,13 +239,13 @@ func (x *variantRun) meta() *evidence.Meta {
 		meta.Params[evidence.ParamAwaitsEvidence] = "true"
 	}
 	if s.p95Limit > 0 {
-		meta.Params[ParamP95Limit] = s.p95Limit.String()
+		meta.Params[evidence.ParamP95Limit] = s.p95Limit.String()
 	}
 	if s.Schedule != nil {
-		meta.Params[ParamAimedFaults] = strings.Join(s.Schedule.aimedFaults(), ",")
+		meta.Params[evidence.ParamAimedFaults] = strings.Join(s.Schedule.aimedFaults(), ",")
 	}
 	if s.MarketingWaiting > 0 {
-		meta.Params[ParamWaiting] = strconv.Itoa(s.MarketingWaiting)
+		meta.Params[evidence.ParamWaiting] = strconv.Itoa(s.MarketingWaiting)
 	}
 	if s.System.LightServers {
 		meta.Params[evidence.ParamLightServers] = "true"
@@ -273,10 +274,10 @@ func (x *variantRun) phases(ctx context.Context) error {
 		{"baseline", x.baseline},
 		{"faults", x.injectFaults},
 		{"heal", x.removeFaults},
-		{PhaseReconcile, x.reconcile},
+		{evidence.PhaseReconcile, x.reconcile},
 		{PhaseQuiesce, x.quiesce},
 	} {
-		if p.name == PhaseReconcile && x.env.reader == nil {
+		if p.name == evidence.PhaseReconcile && x.env.reader == nil {
 			continue
 		}
 		x.enter(p.name)
@@ -303,7 +304,7 @@ func (x *variantRun) baseline(ctx context.Context) error {
 		x.usage.begin(x.env.Target.Processes())
 		sleep.For(ctx, idleStretch)
 		x.usage.end()
-		x.findings.Measure(IdleCPU, CPUPercent(x.usage.last, MailService), "%", "of one core, no traffic")
+		x.findings.Measure(scenariocheck.IdleCPU, evidence.CPUPercent(x.usage.last, scenariocheck.MailService), "%", "of one core, no traffic")
 		x.usage.last = nil
 	}
 	began := x.clock()

@@ -8,11 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
 )
-
-func withScenarioChecks(r *Runner) { r.Checks = ScenarioChecks }
 
 // withSteps is a sequence of steps that take so long. Its Bookings alone would last for 10 s.
 func withSteps(launcher *fakeLauncher, lengths ...time.Duration) Scenario {
@@ -34,7 +33,7 @@ func withSteps(launcher *fakeLauncher, lengths ...time.Duration) Scenario {
 
 func TestEachStepOfASequenceHasItsOwnTimeoutAndCustomers(t *testing.T) {
 	launcher := &fakeLauncher{settle: 100 * time.Millisecond}
-	sum, _ := inBubble(t, launcher, withSteps(launcher, 25*time.Second, 25*time.Second, 25*time.Second), withScenarioChecks)
+	sum, _ := inBubble(t, launcher, withSteps(launcher, 25*time.Second, 25*time.Second, 25*time.Second), nil)
 	require.Equal(t, verify.Pass, sum.Verdict, "%v", only(t, sum).Findings)
 	require.InDelta(t, 150, only(t, sum).Counts.Confirmed, 40, "the load ends with the last step")
 }
@@ -60,14 +59,14 @@ func TestAStepThatTimesOutIsInvalidUnlessTheSystemFailsToo(t *testing.T) {
 		"a duplicate":      {&fakeLauncher{settle: time.Second, adjust: func(f *fakeTarget) { f.twice = true }}, verify.Fail},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sum, dir := inBubble(t, c.launcher, withSteps(c.launcher, time.Second, time.Hour, time.Second), withScenarioChecks)
+			sum, dir := inBubble(t, c.launcher, withSteps(c.launcher, time.Second, time.Hour, time.Second), nil)
 			require.Equal(t, c.want, sum.Verdict, "%v", only(t, sum).Findings)
 			h := loadVariant(t, dir)
 			for _, f := range h.Faults {
 				require.Equal(t, f.Name != "step-0", f.Unfinished, f.Name)
 			}
 			from, to, _ := h.Phase("faults")
-			require.InDelta(t, 31, Seconds(to-from), 1, "nobody waits for the steps behind it")
+			require.InDelta(t, 31, evidence.Seconds(to-from), 1, "nobody waits for the steps behind it")
 		})
 	}
 }

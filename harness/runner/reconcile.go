@@ -13,12 +13,11 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
 const (
-	// PhaseReconcile is the phase in which the log reader settles the UNKNOWN emails.
-	PhaseReconcile   = "reconcile"
 	reconcileTimeout = 3 * time.Minute
 )
 
@@ -29,7 +28,7 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 	if x.runner.NoTraffic {
 		return nil
 	}
-	customers, err := drawBookings(x.env.Rand(PhaseReconcile), TicketRate*int(reconcileTimeout.Seconds()), TicketRate, "after-faults")
+	customers, err := drawBookings(x.env.Rand(evidence.PhaseReconcile), TicketRate*int(reconcileTimeout.Seconds()), TicketRate, "after-faults")
 	if err != nil {
 		return err
 	}
@@ -53,7 +52,7 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 	<-resolved
 	watching.Wait()
 	if reader := x.env.reader.process; !reader.Running() {
-		x.findings.Breach("no-crash", "", fmt.Sprintf("the log reader ended by itself with %v; see %s", reader, ReaderOutputFile))
+		x.findings.Breach("no-crash", "", fmt.Sprintf("the log reader ended by itself with %v; see %s", reader, scenariocheck.ReaderOutputFile))
 	}
 	return err
 }
@@ -129,12 +128,4 @@ func (x *variantRun) awaitResolved(ctx context.Context) error {
 		x.showPending(unresolved)
 	}
 	return ctx.Err()
-}
-
-// BookedForReader reports a ticket that the harness added before or after the load, because the log reader needs it.
-// Such tickets meet an idle system, and would improve the P95.
-func BookedForReader(h *evidence.History, intended int64) bool {
-	loadBegan, _, _ := h.Phase("faults")
-	loadEnded, _, ok := h.Phase(PhaseReconcile)
-	return ok && (intended < loadBegan || intended >= loadEnded)
 }

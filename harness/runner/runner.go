@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/runner/queue"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
@@ -22,8 +23,6 @@ import (
 // others, for example because it missed a time limit, runs again alone. A failure never does.
 type Runner struct {
 	Launcher Launcher
-	// Checks is [Evaluator.Checks].
-	Checks []verify.Check
 	// Dir is the run's folder; each variant gets one below it.
 	Dir  string
 	Seed uint64
@@ -94,7 +93,7 @@ func (r *Runner) Run(ctx context.Context, chosen []Scenario) (summary.Run, error
 		s := summarize(r.Earlier, results)
 		s.Seed, s.RunID, s.Versions, s.Command = r.Seed, filepath.Base(r.Dir), r.Launcher.Versions(), r.Again()
 		s.Format = summary.Format
-		s.Seconds += Seconds(r.Clock() - began)
+		s.Seconds += evidence.Seconds(r.Clock() - began)
 		return s
 	}
 	save := func() {
@@ -267,14 +266,11 @@ func (r *Runner) name(x *variantRun, began int64, result summary.Scenario) summa
 	if result.Guarantee == "" {
 		result.Guarantee = verify.Guarantee(*x.meta())
 	}
-	result.Seed, result.Seconds = x.seed(), Seconds(r.Clock()-began)
+	result.Seed, result.Seconds = x.seed(), evidence.Seconds(r.Clock()-began)
 	result.Dir = filepath.Base(x.dir)
 	result.Command = r.Again(s.Name + "/" + v.Name())
 	return result
 }
-
-// Seconds converts nanoseconds, and rounds to a millisecond.
-func Seconds(ns int64) float64 { return time.Duration(ns).Round(time.Millisecond).Seconds() }
 
 func harnessError(err error) verify.Finding {
 	return verify.Finding{Invariant: "harness", Verdict: verify.HarnessError, Text: err.Error(), Limit: errors.Is(err, context.DeadlineExceeded)}

@@ -25,8 +25,7 @@ type Scenario struct {
 	// undelivered; all others must arrive. nil: none. What a killed process held under
 	// at-most-once is excused in addition.
 	Undelivered func(v Variant, p Plan) int
-	// Checks names everything that must hold: checkers of package verify, and those of
-	// the runner's [CheckTable].
+	// Checks names everything that must hold: checks of the packages verify and scenariocheck.
 	Checks []string
 	System System
 	Load   Load

@@ -15,6 +15,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // Schedule is everything that a run does. It is complete before the run starts, so it can be
@@ -412,15 +413,15 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 			system.SweepGrace = time.Minute
 		}
 		system.Env["NOTIFYD_MARKETING_RATE"] = "200"
-		if s.Marketing < FloodMails {
+		if s.Marketing < scenariocheck.FloodMails {
 			maps.Copy(system.Env, map[string]string{
-				"NOTIFYD_MARKETING_RATE": fmt.Sprint(SlowMarketing), "NOTIFYD_MARKETING_CONSUMERS": "1", "NOTIFYD_MARKETING_PARALLEL": fmt.Sprint(SlowWorkers),
+				"NOTIFYD_MARKETING_RATE": fmt.Sprint(scenariocheck.SlowMarketing), "NOTIFYD_MARKETING_CONSUMERS": "1", "NOTIFYD_MARKETING_PARALLEL": fmt.Sprint(scenariocheck.SlowWorkers),
 			})
 		}
 	}
 	system.NeedsSweeper = s.Needs(faults.NeedsDesk | faults.NeedsSweeper)
 	if s.Marketing > 0 {
-		scenario.FaultNames = []string{FaultFlood}
+		scenario.FaultNames = []string{faults.FloodName}
 	}
 	for _, f := range s.Faults {
 		scenario.FaultNames = append(scenario.FaultNames, f.Name)
@@ -464,7 +465,7 @@ func (s Schedule) system() (system System) {
 		system.MailServices = 1
 	}
 	system.BookingServices = system.MailServices
-	system.BounceEmails = s.has(FaultReports)
+	system.BounceEmails = s.has(faults.ReportsName)
 	if s.NoSweeper {
 		maps.Copy(system.Env, WithoutSweeper())
 	}

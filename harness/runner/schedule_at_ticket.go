@@ -17,19 +17,6 @@ import (
 	"mailproof/harness/targets"
 )
 
-// The faults that can wait for the send of a ticket: see [Scheduled.AtTicket].
-const (
-	FaultReplyLost           = "reply-lost"
-	FaultKilledAfterStoring  = "killed-after-storing"
-	FaultKilledBeforeStoring = "killed-before-storing"
-	FaultCustomersCancel     = "customers-cancel"
-)
-
-// TicketFaults names the faults that can wait for the send of a ticket.
-func TicketFaults() []string {
-	return []string{FaultReplyLost, FaultKilledAfterStoring, FaultKilledBeforeStoring, FaultCustomersCancel}
-}
-
 const (
 	ticketKeys = "ticket:*"
 	// ticketTimeout is how long such a fault waits.
@@ -38,20 +25,20 @@ const (
 
 var errNoTicket = errors.New("no ticket was sent within a minute")
 
-// atTicket builds one of [TicketFaults] so that it hits the send of a ticket.
+// atTicket builds one of [faults.TicketFaults] so that it hits the send of a ticket.
 func (env *Env) atTicket(name, id string) faults.Outage {
-	if name == FaultCustomersCancel {
+	if name == faults.CustomersCancelName {
 		return cancelInSend{env: env, id: id, awaitStored: env.awaitCancelRequested}.outage()
 	}
 	o := faults.Outage{Title: name, Harm: scheduledKind(name).Harm}
 	rule := script.Rule{ID: id, Count: 1, Match: script.Match{Key: ticketKeys}, Action: script.Action{Kind: script.Drop, Stage: smtp.StageStored}}
-	if name == FaultReplyLost {
+	if name == faults.ReplyLostName {
 		o.Target = "mail server"
 		o.Inject = func(ctx context.Context) (faults.Witness, error) { return env.loseReply(ctx, rule) }
 		return o
 	}
 	rule.Action.Kind = script.HoldUntilReleased
-	if name == FaultKilledBeforeStoring {
+	if name == faults.KilledBeforeStoringName {
 		rule.Action.OnRelease = script.DiscardOnRelease
 		rule.Action.Stage = env.stageBeforeStoring()
 	}
@@ -126,9 +113,6 @@ func (p releasing) Kill(ctx context.Context) error {
 	defer p.release()
 	return p.Process.Kill(ctx)
 }
-
-// ParamAimedFaults names, in a history, each fault of the schedule that is aimed at a ticket.
-const ParamAimedFaults = "aimed-faults"
 
 func (s Schedule) aimedFaults() (names []string) {
 	for _, f := range s.Faults {

@@ -103,7 +103,7 @@ func sendingEnv(t *testing.T) (*Env, *sendingTarget) {
 
 func TestAnAimedFaultSparesMarketingAndHitsTheNextTicket(t *testing.T) {
 	t.Parallel()
-	for name, stored := range map[string]bool{FaultReplyLost: true, FaultKilledAfterStoring: true, FaultKilledBeforeStoring: false} {
+	for name, stored := range map[string]bool{faults.ReplyLostName: true, faults.KilledAfterStoringName: true, faults.KilledBeforeStoringName: false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			env, target := sendingEnv(t)

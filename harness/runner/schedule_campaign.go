@@ -17,6 +17,7 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/harness/faults"
 	"mailproof/harness/overdue"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
@@ -24,7 +25,7 @@ import (
 func (s Schedule) withCampaign() Schedule {
 	wantsFlood := s.BehindMarketing || s.WholeCampaign
 	if wantsFlood && s.Marketing == 0 && !s.Monolith {
-		s.Marketing = FloodMails
+		s.Marketing = scenariocheck.FloodMails
 	}
 	return s
 }
@@ -98,7 +99,9 @@ func (s Schedule) slowsMarketing() bool {
 }
 
 // keepsFloodWaiting reports that [Schedule.BehindMarketing] takes effect.
-func (s Schedule) keepsFloodWaiting() bool { return s.BehindMarketing && s.Marketing >= FloodMails }
+func (s Schedule) keepsFloodWaiting() bool {
+	return s.BehindMarketing && s.Marketing >= scenariocheck.FloodMails
+}
 
 const marketingPolicy = "NOTIFYD_MARKETING_POLICY"
 
@@ -275,7 +278,7 @@ func (s Schedule) behindMarketing(scenario *Scenario) {
 		all := scheduled(env)
 		flood := NewFullFlood(env, s.Marketing, lasts)
 		flood.SubmitsFirst = true
-		all[slices.IndexFunc(all, func(f faults.Fault) bool { return f.Name() == FaultFlood })] = flood
+		all[slices.IndexFunc(all, func(f faults.Fault) bool { return f.Name() == faults.FloodName })] = flood
 		return all
 	}
 }

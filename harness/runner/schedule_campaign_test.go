@@ -14,6 +14,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // heldUpload is a system that accepts a campaign when the test says so.
@@ -121,5 +122,5 @@ func TestAWholeCampaignLimitsTheP95ByDefault(t *testing.T) {
 	s, err := Schedule{Variant: "at-most-once", WholeCampaign: true}.Scenario(ownSchedule)
 	require.NoError(t, err)
 	require.Equal(t, 5*time.Second, s.p95Limit)
-	require.Contains(t, s.Checks, AllTicketsFast)
+	require.Contains(t, s.Checks, scenariocheck.AllTicketsFast)
 }

@@ -29,7 +29,7 @@ const maxCancellingCustomers = 3
 
 func (c cancelInSend) outage() faults.Outage {
 	return faults.Outage{
-		Title: FaultCustomersCancel, Target: "mail server", Harm: evidence.Breaking(evidence.Rejects, evidence.MailServer), Inject: c.inject,
+		Title: faults.CustomersCancelName, Target: "mail server", Harm: evidence.Breaking(evidence.Rejects, evidence.MailServer), Inject: c.inject,
 	}
 }
 

@@ -5,25 +5,8 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/verify/scenariocheck"
 )
-
-// The checks that a schedule can get from the [CheckTable].
-const (
-	AllTicketsFast        = "all-tickets-fast"
-	BouncesAreReported    = "bounces-are-told"
-	CancellationsOvertake = "cancellations-overtake"
-	ExactlyOnce           = "exactly-once"
-	FaultsMeetFlood       = "faults-meet-flood"
-	NothingStaysUnknown   = "nothing-stays-unknown"
-	OthersStayFast        = "others-stay-fast"
-	RateIsLimited         = "rate-is-limited"
-	ReportsAreRecorded    = "reports-are-recorded"
-	TicketsGoFirst        = "tickets-go-first"
-	UntouchedStayFast     = "untouched-stay-fast"
-)
-
-// TicketP95Limit is the bound on the tickets' P95.
-const TicketP95Limit = 5 * time.Second
 
 // FailoverChecks names the checks of when an email goes to the backup.
 func FailoverChecks() []string { return []string{"backup-takes-over", "backup-has-a-reason"} }
@@ -43,7 +26,7 @@ func (s Schedule) checks() []string {
 			}
 		}
 	}
-	addIf(s.slowsMarketing() && s.Marketing < FloodMails, RateIsLimited)
+	addIf(s.slowsMarketing() && s.Marketing < scenariocheck.FloodMails, scenariocheck.RateIsLimited)
 	addIf(s.Needs(faults.NeedsDesk), "commands-are-true")
 	addIf(s.Marketing > 0 && !s.WholeCampaign, "stop-is-honoured")
 	for _, f := range s.Faults {
@@ -51,25 +34,25 @@ func (s Schedule) checks() []string {
 		addIf(check != "", check)
 	}
 	addIf(s.Needs(faults.NeedsBackup), FailoverChecks()...)
-	addIf(s.asksProvider() && s.HTTP(), BouncesAreReported)
-	addIf(s.asksProvider(), ReportsAreRecorded)
+	addIf(s.asksProvider() && s.HTTP(), scenariocheck.BouncesAreReported)
+	addIf(s.asksProvider(), scenariocheck.ReportsAreRecorded)
 	addIf(s.needsOwnTemplates(), "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
 	addIf(s.needsOwnTemplates(), "cancel-beats-schedule")
 	addIf(s.usesSQL(), "transactions-are-kept", "commit-is-prompt")
 	addIf(s.hasExpiringNotification(), "expiry-is-honoured")
-	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", FaultsMeetFlood, UntouchedStayFast, TicketsGoFirst)
+	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", scenariocheck.FaultsMeetFlood, scenariocheck.UntouchedStayFast, scenariocheck.TicketsGoFirst)
 	// An open-ended load may end before the first customer whose cancellation overtakes.
-	addIf(s.openEnded() && s.Generated.Overtake > 0, CancellationsOvertake)
+	addIf(s.openEnded() && s.Generated.Overtake > 0, scenariocheck.CancellationsOvertake)
 	addIf(s.WholeCampaign && s.deliversEverything(), "campaign-delivered")
-	addIf(s.p95Limit() != 0, AllTicketsFast)
-	addIf(s.readsPostfixLog(), NothingStaysUnknown)
+	addIf(s.p95Limit() != 0, scenariocheck.AllTicketsFast)
+	addIf(s.readsPostfixLog(), scenariocheck.NothingStaysUnknown)
 	// A retry may come before the reader has seen the first copy, unless the default timers give the reader time.
 	// The variant at-least-once never had this check, and its saved schedules are judged as before.
 	readerHasTime := s.Variant == DefaultPolicies().Name() && s.DefaultSettings
 	promisesOneCopy := s.Variant == AtMostOnce().Name() || readerHasTime
-	addIf(s.readsPostfixLog() && promisesOneCopy && s.deliversEverything(), ExactlyOnce)
-	if s.p95Limit() > TicketP95Limit { // these checks would overrule it
-		ofFiveSeconds := []string{"on-time", "untouched-on-time", "commit-is-prompt", UntouchedStayFast, OthersStayFast}
+	addIf(s.readsPostfixLog() && promisesOneCopy && s.deliversEverything(), scenariocheck.ExactlyOnce)
+	if s.p95Limit() > scenariocheck.TicketP95Limit { // these checks would overrule it
+		ofFiveSeconds := []string{"on-time", "untouched-on-time", "commit-is-prompt", scenariocheck.UntouchedStayFast, scenariocheck.OthersStayFast}
 		all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(ofFiveSeconds, name) })
 	}
 	return all
@@ -78,7 +61,7 @@ func (s Schedule) checks() []string {
 // p95Limit is [Schedule.P95Limit] or its default; 0 means none.
 func (s Schedule) p95Limit() time.Duration {
 	if s.P95Limit == 0 && s.WholeCampaign {
-		return TicketP95Limit
+		return scenariocheck.TicketP95Limit
 	}
 	return s.P95Limit.D()
 }
@@ -88,7 +71,7 @@ func (s Schedule) p95Limit() time.Duration {
 // Anything else can make an email DEAD or EXPIRED, which the other checks judge.
 func (s Schedule) deliversEverything() bool {
 	mayStopEmails := func(f Scheduled) bool {
-		return !f.AtTicket && f.Name != FaultReplyLost && !slices.Contains(FloodKills(), f.Name)
+		return !f.AtTicket && f.Name != faults.ReplyLostName && !slices.Contains(FloodKills(), f.Name)
 	}
 	mayLoseOwn := s.HasOwnMessages() && (!s.Monolith || s.hasExpiringNotification())
 	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !mayLoseOwn && !s.hasFewAttempts()

@@ -13,6 +13,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets/settings"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/docgen"
 )
 
@@ -52,9 +53,9 @@ func TestOnlyWithAllAttemptsMustEveryEmailArrive(t *testing.T) {
 	s.Variant = "at-most-once"
 	s.Reconcile = ByPostfixLog
 	s.Attempts = 4
-	require.Contains(t, s.checks(), ExactlyOnce)
+	require.Contains(t, s.checks(), scenariocheck.ExactlyOnce)
 	s.Attempts = 1
-	require.NotContains(t, s.checks(), ExactlyOnce)
+	require.NotContains(t, s.checks(), scenariocheck.ExactlyOnce)
 }
 
 func TestAWrongConfigurationIsRefused(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/harness/faults"
 )
 
 // scheduleWith reads a schedule of ten customers under at-most-once. fields may replace both.
@@ -42,7 +44,7 @@ func TestBehindMarketingGetsItsFlood(t *testing.T) {
 	scenario, err := Schedule{Variant: "at-most-once", BehindMarketing: true}.Scenario("test")
 	require.NoError(t, err)
 	require.Contains(t, scenario.Title, "50000 marketing emails")
-	require.Contains(t, scenario.FaultNames, FaultFlood)
+	require.Contains(t, scenario.FaultNames, faults.FloodName)
 	require.Contains(t, scenario.Checks, "backlog-present")
 }
 

@@ -27,13 +27,13 @@ func ScheduledFaults(monolith bool) (names []string) {
 // faultProblem says why the schedule cannot have this fault.
 func (s Schedule) faultProblem(f Scheduled) error {
 	name := f.Name
-	canAim := slices.Contains(TicketFaults(), name)
+	canAim := slices.Contains(faults.TicketFaults(), name)
 	all := ScheduledFaults(s.Monolith)
 	switch k := scheduledKind(name); {
 	case k.Name == "":
 		return unknownFault(name, all)
 	case f.AtTicket && !canAim:
-		return fmt.Errorf("the fault %s takes no at_ticket; %s do", name, strings.Join(TicketFaults(), ", "))
+		return fmt.Errorf("the fault %s takes no at_ticket; %s do", name, strings.Join(faults.TicketFaults(), ", "))
 	case f.AtTicket:
 		return nil
 	case canAim && !s.Allows(name):
@@ -60,11 +60,11 @@ func (s Schedule) faultProblem(f Scheduled) error {
 
 // scheduleCounterparts do in a schedule what a fault does that only the built-in scenarios or "mailproof test" have.
 var scheduleCounterparts = map[string]string{
-	"lose-250":                   FaultReplyLost,
-	"replies-lost":               FaultReplyLost,
+	"lose-250":                   faults.ReplyLostName,
+	"replies-lost":               faults.ReplyLostName,
 	"kill-at-random":             "mail-service-killed",
 	"killed-at-random":           "mail-service-killed",
-	"kill-while-held":            FaultKilledAfterStoring,
+	"kill-while-held":            faults.KilledAfterStoringName,
 	"rabbitmq-connections-reset": "rabbitmq-connections-cut",
 	"rewind":                     "offsets-reset",
 	"terminated-twice":           "mail-service-stopped-twice",
@@ -118,7 +118,7 @@ func (s Schedule) has(fault string) bool {
 
 // FloodKills names the faults that kill a mail service beside a campaign.
 func FloodKills() []string {
-	return []string{"mail-service-killed", FaultKilledAfterStoring, FaultKilledBeforeStoring}
+	return []string{"mail-service-killed", faults.KilledAfterStoringName, faults.KilledBeforeStoringName}
 }
 
 // scheduled returns the faults of a schedule. Each has a sequence of its own, so they overlap.
@@ -133,7 +133,7 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	var aiming sync.Mutex // so that no aimed kill ends a send that another fault holds
 	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
 		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Recipients: f.AimedAt, Count: 2, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D()}
-		if f.AtTicket && f.Name == FaultReplyLost {
+		if f.AtTicket && f.Name == faults.ReplyLostName {
 			return env.atTicket(f.Name, p.ID)
 		}
 		if f.AtTicket {

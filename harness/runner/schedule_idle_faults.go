@@ -8,6 +8,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // ownSchedule is the name under which a schedule runs that is no built-in scenario.
@@ -68,7 +69,7 @@ func lateFaultWarnings(e *verify.Evidence) (all []string) {
 	for _, f := range e.Faults {
 		if f.Start > ended {
 			all = append(all, fmt.Sprintf("the fault %s met no email in progress: the fault began at %.1f s, and the last email had ended at %.1f s",
-				f.Name, Seconds(f.Start-began), Seconds(ended-began)))
+				f.Name, evidence.Seconds(f.Start-began), evidence.Seconds(ended-began)))
 		}
 	}
 	return all
@@ -78,11 +79,11 @@ func lateFaultWarnings(e *verify.Evidence) (all []string) {
 // never ended.
 func lastEmailEnd(e *verify.Evidence) (end int64, ok bool) {
 	for _, m := range e.Mails {
-		asked := FirstAcknowledged(m)
-		if asked != nil && BookedForReader(e.History, asked.Intended) {
+		asked := verify.FirstAcknowledged(m)
+		if asked != nil && scenariocheck.BookedForReader(e.History, asked.Intended) {
 			continue
 		}
-		if asked != nil && IsUnfinished(m.State()) {
+		if asked != nil && verify.IsUnfinished(m.State()) {
 			return 0, false
 		}
 		for _, a := range m.Attempts {
@@ -95,19 +96,4 @@ func lastEmailEnd(e *verify.Evidence) (end int64, ok bool) {
 		}
 	}
 	return end, end > 0
-}
-
-// IsUnfinished reports the state of an email that has no row yet, or waits for a worker.
-func IsUnfinished(state string) bool {
-	return state == "" || state == "pending" || state == "sending" || state == "failed"
-}
-
-// FirstAcknowledged returns the first acknowledged operation that asked for the email, or nil.
-func FirstAcknowledged(m *verify.Mail) *evidence.Op {
-	for _, o := range m.Ops {
-		if (o.Name == "confirm" || o.Name == "reopen" || o.Name == "campaign" || o.Name == evidence.OpNotify) && o.Outcome == evidence.OpOK {
-			return o
-		}
-	}
-	return nil
 }

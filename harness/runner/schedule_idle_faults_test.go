@@ -43,7 +43,7 @@ func TestAFaultAfterTheLastEmailGetsAWarning(t *testing.T) {
 		h := evidence.FromRecords(slices.Concat([]evidence.Record{
 			{T: 1, Kind: evidence.KindMeta, Meta: &evidence.Meta{Policy: "at-most-once", Server: "plain"}},
 			{T: int64(time.Second), Kind: evidence.KindPhase, Phase: &evidence.Phase{Name: "faults"}},
-			{T: int64(time.Minute), Kind: evidence.KindPhase, Phase: &evidence.Phase{Name: PhaseReconcile}},
+			{T: int64(time.Minute), Kind: evidence.KindPhase, Phase: &evidence.Phase{Name: evidence.PhaseReconcile}},
 		}, sentTicket("1", 3*time.Second, time.Second), sentTicket("2", c.booked, c.took)))
 		h.Faults = []evidence.Fault{{Name: "mail-service-killed", Start: int64(11 * time.Second)}}
 		h.Final = &evidence.Final{Rows: []evidence.MailState{{Key: "ticket:1", State: "sent"}, {Key: "ticket:2", State: c.state}}}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/faults/responses"
 	"mailproof/harness/verify"
 )
 
@@ -19,7 +20,7 @@ const notifications = 30
 func (s *Schedule) DrawOwnMessages(r *rand.Rand) {
 	for i := range s.Customers {
 		if b := &s.Customers[i]; r.IntN(6) == 0 {
-			b.Phone, b.NoEmail = PhoneNumber(1, i), r.IntN(4) == 0
+			b.Phone, b.NoEmail = responses.PhoneNumber(1, i), r.IntN(4) == 0
 		}
 	}
 	delay := s.drawReminders(r)
@@ -84,7 +85,7 @@ func (s *Schedule) nameRequestsAfterBookings() {
 func drawNotification(r *rand.Rand, i int, at, delay Duration) Notification {
 	n := Notification{Key: fmt.Sprintf("order-%d.%08x", i+1, r.Uint32()), At: at, Kafka: r.IntN(2) == 0, SMS: r.IntN(3) == 0, Urgent: i%3 == 0}
 	if n.To = fmt.Sprintf("user%04d@customers.test", i+1); n.SMS {
-		n.To = PhoneNumber(2, i)
+		n.To = responses.PhoneNumber(2, i)
 	} else if r.IntN(4) == 0 {
 		n.Attachment = 1 + r.IntN(40<<10)
 	}

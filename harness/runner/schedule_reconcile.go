@@ -69,6 +69,3 @@ func (s Schedule) AddReconciliation(scenario *Scenario) {
 		system.Env[service+"SERVER_SESSION"], system.Env[service+"PROVIDER_PROCESSING"] = "1s", "2s"
 	}
 }
-
-// FaultReports names the fault in which the provider reports on emails.
-const FaultReports = "reports-arrive"

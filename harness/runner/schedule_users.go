@@ -11,6 +11,7 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/targets"
+	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
 
@@ -80,7 +81,7 @@ func (u users) ReplayDead(ctx context.Context) (faults.Witness, error) {
 // ExpiringCampaign submits more marketing than can be sent before it expires, with some readers in
 // two spellings. Then it stops another campaign, which must cancel none of these emails.
 func (u users) ExpiringCampaign(ctx context.Context, id string) (faults.Witness, error) {
-	m := NewMarketing(u.Env, id, "late", 10*SlowMarketing)
+	m := NewMarketing(u.Env, id, "late", 10*scenariocheck.SlowMarketing)
 	for _, to := range m.Recipients[:10] {
 		m.Add(strings.Replace(to, "@subscribers.test", "@SUBSCRIBERS.test", 1))
 	}
@@ -90,14 +91,6 @@ func (u users) ExpiringCampaign(ctx context.Context, id string) (faults.Witness,
 	w := faults.Witness{Text: fmt.Sprintf("%d marketing emails were accepted", len(m.keys)), Count: len(m.keys)}
 	return w, NewMarketing(u.Env, "withdrawn-"+id, "", 0).stop(ctx)
 }
-
-const (
-	// SlowMarketing is how many emails a second each mail service may send without a full flood. So a small
-	// campaign lasts as long as the faults.
-	SlowMarketing = 10
-	// SlowWorkers send them. The rate limit saves up one email for each.
-	SlowWorkers = 8
-)
 
 // ReplayAttempts is the number of further attempts of a replayed email.
 const ReplayAttempts = 2

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // Warnings name what the schedule or its file says, and a run does not do. They are no errors, because
@@ -17,8 +18,8 @@ func (s Schedule) Warnings() []string {
 	s = s.withCampaign()
 	if s.BehindMarketing && s.Monolith {
 		warn("behind_marketing is ignored, because monolithd takes no marketing")
-	} else if s.BehindMarketing && s.Marketing < FloodMails {
-		warn("behind_marketing is ignored: its checks need %d marketing emails, and marketing is %d", FloodMails, s.Marketing)
+	} else if s.BehindMarketing && s.Marketing < scenariocheck.FloodMails {
+		warn("behind_marketing is ignored: its checks need %d marketing emails, and marketing is %d", scenariocheck.FloodMails, s.Marketing)
 	}
 	if s.Login && s.HTTP() {
 		warn("login is ignored, because the variant %s has no SMTP server", s.Variant)

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -39,25 +38,3 @@ func (m *usageMeter) end() {
 		m.last[m.names[pid]] = evidence.Usage{CPUSeconds: (after - before).Seconds(), WallSeconds: wall.Seconds()}
 	}
 }
-
-// CPUPercent returns what the processes whose names begin with prefix used together, in percent of a core.
-func CPUPercent(usage map[string]evidence.Usage, prefix string) float64 {
-	var cpu, wall float64
-	for name, u := range usage {
-		if strings.HasPrefix(name, prefix) {
-			cpu += u.CPUSeconds
-			wall = max(wall, u.WallSeconds)
-		}
-	}
-	if wall == 0 {
-		return 0
-	}
-	return 100 * cpu / wall
-}
-
-const (
-	// MailService begins the names of the processes that send.
-	MailService = "notifyd"
-	// IdleCPU names the measurement of their CPU while they are idle.
-	IdleCPU = MailService + " CPU, idle"
-)

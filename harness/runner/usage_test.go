@@ -14,6 +14,6 @@ func TestCPUPercentAddsUpTheProcessesOfOneService(t *testing.T) {
 		"notifyd-2": {CPUSeconds: 2, WallSeconds: 10},
 		"bookingd":  {CPUSeconds: 9, WallSeconds: 10},
 	}
-	require.InDelta(t, 30, CPUPercent(usage, "notifyd"), 0.01)
-	require.Zero(t, CPUPercent(nil, "notifyd"))
+	require.InDelta(t, 30, evidence.CPUPercent(usage, "notifyd"), 0.01)
+	require.Zero(t, evidence.CPUPercent(nil, "notifyd"))
 }

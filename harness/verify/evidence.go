@@ -463,3 +463,18 @@ func (e *Evidence) readAsPending(m *Mail) bool {
 	}
 	return false
 }
+
+// IsUnfinished reports the state of an email that has no row yet, or waits for a worker.
+func IsUnfinished(state string) bool {
+	return state == "" || state == "pending" || state == "sending" || state == "failed"
+}
+
+// FirstAcknowledged returns the first acknowledged operation that asked for the email, or nil.
+func FirstAcknowledged(m *Mail) *evidence.Op {
+	for _, o := range m.Ops {
+		if (o.Name == "confirm" || o.Name == "reopen" || o.Name == "campaign" || o.Name == evidence.OpNotify) && o.Outcome == evidence.OpOK {
+			return o
+		}
+	}
+	return nil
+}

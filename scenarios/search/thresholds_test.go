@@ -248,7 +248,7 @@ func TestFaultsAreAimedAtTheCustomersWithASecondCondition(t *testing.T) {
 	replies := slices.IndexFunc(groups, func(g group) bool { return g.faults == faults.GroupReplies })
 	for seed := range uint64(5) {
 		s := groupsOf(t, seed)[replies]
-		lost := s.Faults[slices.IndexFunc(s.Faults, func(f runner.Scheduled) bool { return f.Name == runner.FaultReplyLost })]
+		lost := s.Faults[slices.IndexFunc(s.Faults, func(f runner.Scheduled) bool { return f.Name == faults.ReplyLostName })]
 		aimedAt := slices.DeleteFunc(slices.Clone(s.Customers), func(b runner.Booking) bool { return !slices.Contains(lost.AimedAt, b.Recipient) })
 		require.True(t, slices.ContainsFunc(aimedAt, cancelsBeforeRetry), "seed %d", seed)
 		require.True(t, slices.ContainsFunc(aimedAt, func(b runner.Booking) bool { return b.Phone != "" }), "seed %d", seed)
