@@ -136,7 +136,7 @@ func TestASearchThatMissesATimeLimitIsShownWholeAndNotShrunk(t *testing.T) {
 
 func TestAFailureBeginsWithTheCrashAndThenEachCheckWithItsTrueCount(t *testing.T) {
 	t.Parallel()
-	const crash = "notifyd-1 logged a panic: no seat, at system/sending/worker/render.go:42"
+	const crash = "notifyd-1 logged a panic: no seat, at system/dispatch/worker/render.go:42"
 	symptom := verify.Finding{Invariant: "unknown-justified", Verdict: verify.Fail, Key: "ticket:1", Text: "a symptom"}
 	failed := summary.Scenario{
 		Name: "lost-reply", Policy: "at-most-once", Verdict: verify.Fail,

@@ -39,7 +39,7 @@ const (
 
 // thresholds has every numeric constant of these packages under system/.
 var thresholds = map[string][]threshold{
-	"sending/scheduler": {
+	"dispatch/scheduler": {
 		{constants: "stallTimeout headStart", decides: "emails leave a primary that accepts nothing", fault: faults.PrimaryStalls},
 		{constants: "maxSilence slowAfter lateAfter", decides: "an attempt or a dial is slow, and then given up", fault: faults.PrimaryStalls},
 		{constants: "failureMemory=scheduler.failure-memory tidyEvery", decides: "idle breakers and capacity are forgotten", fault: faults.PrimaryStalls},
@@ -61,14 +61,14 @@ var thresholds = map[string][]threshold{
 		{constants: "riskyProbeAfter throttlesToRefuse", decides: "an email turns from a failing backup to the primary", uncrossed: needsBrokenBackup},
 		{constants: "strikesToLeave strikesToBlame", decides: "one recipient is blamed for its throttles", uncrossed: "no fault throttles a single recipient"},
 	},
-	"sending/failover": {
+	"dispatch/failover": {
 		{constants: "MinBackupAfter", decides: "the shortest turn at the primary", fault: faults.PrimaryBusy},
 		{constants: "idleEvery=failover.probe-interval syncEvery", decides: "the backup is probed, and a failover is reported", fault: faults.PrimaryStalls},
 		{constants: "rejectedEvery", decides: "a backup that rejects the login is probed again", uncrossed: needsBrokenBackup},
 		{constants: "syncTimeout", decides: "the operator's choice is not read", uncrossed: "no group with a backup breaks Postgres"},
 		{constants: "incidentGap", decides: "a second failover raises a second alert", uncrossed: "it moves no email"},
 	},
-	"sending/budget": {
+	"dispatch/budget": {
 		{constants: "headroom slack batchEvery headStart maxLag replyDelay refreshEvery ticketPoll", decides: "permits are spaced under a stated rate", fault: faults.RateReached},
 		{constants: "sample fewestMeasured cellWidth briskRate minPatience maxLagAtLearnedLimit roundedThrottle peerPoll alertAfter", decides: "a rate is learned from throttles, and shared", fault: faults.ProviderRate},
 		{constants: "shortThrottle minProbeGap maxTicketProbeGap maxTicketGap slowestTickets ticketsAhead slowest", decides: "tickets probe a provider that keeps throttling", fault: faults.PrimaryThrottles},

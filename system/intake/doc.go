@@ -16,7 +16,7 @@
 //   - Nothing that a cancellation names is claimed once the bridge has begun its batch.
 //   - A refused request leaves nothing, so its key stays free.
 //
-// They send no email: the workers of system/sending do.
+// They send no email: the workers of system/dispatch do.
 //
 // Terms (docs/glossary.md): bridge, chunk, claim, dedupe key, hold, overtaken, parked event, request, ticket,
 // wake-up message.

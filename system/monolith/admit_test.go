@@ -10,8 +10,8 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/send"
-	"mailproof/system/sending/dlq"
 )
 
 // patienceRunsOut ends the wait of a refused request for a process with other templates.

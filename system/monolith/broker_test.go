@@ -10,8 +10,8 @@ import (
 
 	"mailproof/harness/infra"
 	"mailproof/harness/infra/provider"
+	"mailproof/system/dispatch/sweeper"
 	"mailproof/system/platform/amqp"
-	"mailproof/system/sending/sweeper"
 )
 
 // LAB-T2, LAB-T3, A1-03: wake-ups over a real RabbitMQ.

@@ -19,7 +19,7 @@
 //     none will be, "too-late" that the customer has it (C-02).
 //
 // Read orders.go first, then emails.go. The states of an email are described in
-// system/delivery; system/sending/worker makes the attempts, and is the same as in notifyd.
+// system/delivery; system/dispatch/worker makes the attempts, and is the same as in notifyd.
 //
 // It must not import Kafka.
 //

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/fakes/smtp"
-	"mailproof/system/sending/failover"
+	"mailproof/system/dispatch/failover"
 )
 
 // withBackup starts a shop whose retries come only when the test lets them.

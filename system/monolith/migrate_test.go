@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"mailproof/system/notify"
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/platform/migrate"
 	"mailproof/system/wiring"
 )
@@ -108,8 +108,8 @@ func TestProcessesThatStartAtOnceShareASchemaOfTheirOwn(t *testing.T) {
 	require.Equal(t, "alerts notifications orders outbox", d.namesInPublic())
 	require.Equal(t, "mailproof", d.schemaOfCommands(d.db))
 
-	notifyd := config.Config{Settings: wiring.Settings{DatabaseURL: d.db, Pool: 4}}
-	require.NoError(t, notify.Migrate(t.Context(), notifyd, slog.New(slog.DiscardHandler)), "it takes over")
+	cfg := config.Config{Settings: wiring.Settings{DatabaseURL: d.db, Pool: 4}}
+	require.NoError(t, notifyd.Migrate(t.Context(), cfg, slog.New(slog.DiscardHandler)), "it takes over")
 	require.Equal(t, "mailproof", d.installations())
 	require.True(t, one[bool](d.shop, `SELECT to_regclass('mailproof.outbox') IS NOT NULL AND to_regclass('mailproof.parked_events') IS NOT NULL`))
 }
@@ -214,7 +214,7 @@ func TestLeftoversOfAFailedStartAreNamed(t *testing.T) {
 func TestTheTablesOfNotifydAreNoLeftovers(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t, `CREATE TABLE orders (id int)`)
-	notifyd := config.Config{Settings: wiring.Settings{DatabaseURL: d.db, Pool: 4}}
-	require.NoError(t, notify.Migrate(t.Context(), notifyd, slog.New(slog.DiscardHandler)))
+	cfg := config.Config{Settings: wiring.Settings{DatabaseURL: d.db, Pool: 4}}
+	require.NoError(t, notifyd.Migrate(t.Context(), cfg, slog.New(slog.DiscardHandler)))
 	require.ErrorContains(t, d.migrate(d.db), "rename yours")
 }

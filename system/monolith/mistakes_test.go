@@ -11,7 +11,7 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/retention"
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 func TestMistakesAreNamed(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/retention"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/platform/migrate"
-	"mailproof/system/sending/dlq"
 )
 
 // Operator does what the commands for operators ask for. It sends nothing: a running monolithd does.

@@ -11,8 +11,8 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/smtp"
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/outcome/reconciler"
-	"mailproof/system/sending/dlq"
 )
 
 // operate runs do as a command does: beside the service, with connections of its own.

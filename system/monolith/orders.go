@@ -15,8 +15,8 @@ import (
 	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/copies"
+	"mailproof/system/dispatch/sweeper"
 	"mailproof/system/platform/pgsession"
-	"mailproof/system/sending/sweeper"
 )
 
 // Order is one order as its customer sees it.

@@ -14,8 +14,8 @@ import (
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/parked"
 	"mailproof/system/delivery/retention"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/ops/parkedcmd"
-	"mailproof/system/sending/dlq"
 )
 
 func TestDiscardedEmailLosesItsContentAfterTheRetention(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/fakes/smtp"
 	"mailproof/system/delivery/retention"
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 func resetTemplate(t *testing.T) string {

@@ -20,8 +20,8 @@ import (
 	"mailproof/fakes/smtp"
 	deliverytables "mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/retention"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/send"
-	"mailproof/system/sending/dlq"
 	"mailproof/system/testkit/roundtrips"
 )
 

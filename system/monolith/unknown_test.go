@@ -13,9 +13,9 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/ops/mailcmd"
 	"mailproof/system/outcome/reconciler"
-	"mailproof/system/sending/dlq"
 )
 
 const openUnknownAlerts = `SELECT count(DISTINCT dedupe_key) FROM alerts WHERE kind = 'mail-unknown' AND resolved_at IS NULL`

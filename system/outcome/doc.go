@@ -14,7 +14,7 @@
 //   - A webhook, or the POST of an unsubscribe, gets 2xx only when what it says is stored, or will never count.
 //   - Provider reports may repeat, and come in any order.
 //
-// They send no email: they change its row, and the workers of system/sending act on that.
+// They send no email: they change its row, and the workers of system/dispatch act on that.
 //
 // Terms (docs/glossary.md): claim, copy, lease, policy, provider, provider report, reconciler, UNKNOWN, unknown outcome.
 package outcome

@@ -10,12 +10,12 @@ import (
 	"unicode"
 
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/failover"
 	"mailproof/system/mail"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/platform/httpserver/sendtoken"
 	"mailproof/system/platform/pgsession"
 	"mailproof/system/platform/secreturl"
-	"mailproof/system/sending/failover"
 )
 
 const (

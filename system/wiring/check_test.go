@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/monolith"
-	"mailproof/system/notify"
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/platform/envconfig"
 )
 
@@ -30,7 +30,7 @@ func check(t *testing.T, settings string) map[string]error {
 	}
 	cfg, notifydErr := config.Load()
 	if notifydErr == nil {
-		notifydErr = notify.Check(cfg)
+		notifydErr = notifyd.Check(cfg)
 	}
 	_, monolithdErr := monolith.Load(nil)
 	return map[string]error{config.Prefix: notifydErr, monolith.Prefix: monolithdErr}
@@ -112,7 +112,7 @@ func TestOnlyTheRunningServiceNeedsASenderEncryptionAndAToken(t *testing.T) {
 			notifyd, err := config.LoadForCommand()
 			require.NoError(t, err)
 			log := slog.New(slog.DiscardHandler)
-			require.NoError(t, notify.AskOffline(t.Context(), notifyd, log, func(context.Context, notify.Offline) error { return nil }))
+			require.NoError(t, notifyd.AskOffline(t.Context(), notifyd, log, func(context.Context, notifyd.Offline) error { return nil }))
 			_, err = monolith.LoadForCommand()
 			require.NoError(t, err)
 		})

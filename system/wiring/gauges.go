@@ -7,10 +7,10 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery/alerts"
+	"mailproof/system/dispatch/sweeper"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/observe"
 	"mailproof/system/platform/retry"
-	"mailproof/system/sending/sweeper"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/wakeup"
+	"mailproof/system/dispatch/budget"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/retry"
-	"mailproof/system/sending/budget"
 )
 
 // Process is what the shared parts need of one notifyd or monolithd.

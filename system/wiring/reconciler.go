@@ -10,12 +10,12 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/suppressions"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/mail"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/feedback"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/outcome/resendhook"
-	"mailproof/system/sending/dlq"
 )
 
 // readsList reports whether the provider's log is Resend's list of emails.

@@ -11,13 +11,13 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/suppressions"
+	"mailproof/system/dispatch/accounts"
+	"mailproof/system/dispatch/budget"
+	"mailproof/system/dispatch/failover"
+	"mailproof/system/dispatch/worker"
 	"mailproof/system/intake/request"
 	"mailproof/system/mail"
 	"mailproof/system/outcome/bounce"
-	"mailproof/system/sending/accounts"
-	"mailproof/system/sending/budget"
-	"mailproof/system/sending/failover"
-	"mailproof/system/sending/worker"
 )
 
 // defaultKeyLifetime is for a Config that was not read from the environment.

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/system/delivery/retention"
-	"mailproof/system/sending/accounts"
+	"mailproof/system/dispatch/accounts"
 	"mailproof/system/watch/lanelate"
 	"mailproof/system/watch/outage"
 	"mailproof/system/watch/readerwatch"

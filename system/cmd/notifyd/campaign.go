@@ -13,8 +13,8 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/intake/campaign"
 	"mailproof/system/mail"
-	"mailproof/system/notify"
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/outcome/unsubscribe"
 	"mailproof/system/wiring"
 )
@@ -112,7 +112,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 		cfg := campaign.Config{Templates: templates, Refusal: unsubscribe.CheckURLIsSet(os.Getenv(config.Prefix + "UNSUBSCRIBE_URL"))}
 		// Only the counts of the known and the suppressed addresses need a server.
 		if url := os.Getenv(config.Prefix + "DATABASE_URL"); url != "" {
-			pool, err := notify.Pool(signalled, config.Config{Settings: wiring.Settings{DatabaseURL: url, Instance: "dry-run", Pool: 1}})
+			pool, err := notifyd.Pool(signalled, config.Config{Settings: wiring.Settings{DatabaseURL: url, Instance: "dry-run", Pool: 1}})
 			if err != nil {
 				return err
 			}
@@ -126,7 +126,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 	defer cancel()
 	outlive := context.AfterFunc(signalled, cancel)
 	cmd.SetContext(ctx)
-	return operate(cmd, notify.Campaigns, func(_ context.Context, s *campaign.Service) error {
+	return operate(cmd, notifyd.Campaigns, func(_ context.Context, s *campaign.Service) error {
 		outlive()
 		receipt, err := s.Send(signalled, req)
 		if signalled.Err() != nil && receipt.Read > 0 {
@@ -159,7 +159,7 @@ func campaignShowCommand(out io.Writer) *cobra.Command {
 		Use: "show ID", Short: "Count the emails of a campaign by state", Args: cobra.ExactArgs(1),
 		Example: "  notifyd campaign show spring-26",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return operate(cmd, notify.Campaigns, func(ctx context.Context, s *campaign.Service) error { return printState(ctx, out, s, args[0]) })
+			return operate(cmd, notifyd.Campaigns, func(ctx context.Context, s *campaign.Service) error { return printState(ctx, out, s, args[0]) })
 		},
 	}
 }
@@ -171,7 +171,7 @@ func campaignStopCommand(out io.Writer) *cobra.Command {
 			"accepts no more emails.",
 		Example: "  notifyd campaign stop spring-26",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return operate(cmd, notify.Campaigns, func(ctx context.Context, s *campaign.Service) error {
+			return operate(cmd, notifyd.Campaigns, func(ctx context.Context, s *campaign.Service) error {
 				if err := s.Stop(ctx, args[0]); err != nil {
 					return err
 				}

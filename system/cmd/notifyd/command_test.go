@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/platform/envconfig"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"mailproof/fakes/smtp"
 	"mailproof/system/contract"
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 func (p *place) dlq(into any, args ...string) {

@@ -29,15 +29,15 @@ import (
 	"mailproof/harness/infra/teststack"
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
-	"mailproof/system/notify"
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/wiring"
 )
 
 // The tests run the binary as a process against a real Postgres, RabbitMQ and
 // Kafka, which the first test starts, and the fake mail server.
 var servers = teststack.Shared{Spec: infra.Spec{RabbitNodes: 1}, Migrate: func(ctx context.Context, url string) error {
-	return notify.Migrate(ctx, config.Config{Settings: wiring.Settings{DatabaseURL: url, Pool: 4}}, slog.New(slog.DiscardHandler))
+	return notifyd.Migrate(ctx, config.Config{Settings: wiring.Settings{DatabaseURL: url, Pool: 4}}, slog.New(slog.DiscardHandler))
 }}
 
 func TestMain(m *testing.M) {

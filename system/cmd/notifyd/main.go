@@ -19,8 +19,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/system/notify"
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/ops/mailcmd"
 	"mailproof/system/ops/previewcmd"
 	"mailproof/system/outcome/bounce"
@@ -77,7 +77,7 @@ func command(out io.Writer) *cobra.Command {
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withConfig(out, config.Load, func(cfg config.Config, log *slog.Logger) error {
-				return notify.Run(cmd.Context(), cfg, log)
+				return notifyd.Run(cmd.Context(), cfg, log)
 			})
 		},
 	}
@@ -92,7 +92,7 @@ func command(out io.Writer) *cobra.Command {
 			Use: "migrate", Short: "Create or update the tables", Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return withConfig(out, config.LoadForCommand, func(cfg config.Config, log *slog.Logger) error {
-					return notify.Migrate(cmd.Context(), cfg, log)
+					return notifyd.Migrate(cmd.Context(), cfg, log)
 				})
 			},
 		},
@@ -108,10 +108,10 @@ func command(out io.Writer) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if err := notify.Check(cfg); err != nil {
+				if err := notifyd.Check(cfg); err != nil {
 					return err
 				}
-				return notify.CheckLogins(cmd.Context(), out, cfg)
+				return notifyd.CheckLogins(cmd.Context(), out, cfg)
 			},
 		},
 	)

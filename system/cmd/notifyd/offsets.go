@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/internal/plural"
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/ops/offsets"
 	"mailproof/system/platform/observe"
 )

@@ -11,25 +11,25 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery/retention"
-	"mailproof/system/notify"
-	"mailproof/system/notify/config"
+	"mailproof/system/dispatch/dlq"
+	"mailproof/system/dispatch/failover"
+	"mailproof/system/notifyd"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/ops/mailcmd"
 	"mailproof/system/ops/outboxcmd"
-	"mailproof/system/sending/dlq"
-	"mailproof/system/sending/failover"
 )
 
 func mailCommands(out io.Writer) []*cobra.Command {
 	return mailcmd.Program{
 		Name: "notifyd", Out: out, DeadLetters: true,
 		Dead: func(cmd *cobra.Command, do func(context.Context, dlq.Operator) error) error {
-			return operate(cmd, notify.Operate, do)
+			return operate(cmd, notifyd.Operate, do)
 		},
 		Unknown: func(cmd *cobra.Command, do func(context.Context, mailcmd.Unknowns) error) error {
-			return operate(cmd, notify.OperateUnknown, func(ctx context.Context, u notify.Unknown) error { return do(ctx, u) })
+			return operate(cmd, notifyd.OperateUnknown, func(ctx context.Context, u notifyd.Unknown) error { return do(ctx, u) })
 		},
 		Trace: func(cmd *cobra.Command, do func(context.Context, mailcmd.Tracer) error) error {
-			return operate(cmd, notify.AskOffline, func(ctx context.Context, o notify.Offline) error { return do(ctx, o) })
+			return operate(cmd, notifyd.AskOffline, func(ctx context.Context, o notifyd.Offline) error { return do(ctx, o) })
 		},
 		Erase: func(cmd *cobra.Command, do func(context.Context, mailcmd.Eraser) error) error {
 			return operate(cmd, withRowStore, func(ctx context.Context, store rowStore) error { return do(ctx, store) })
@@ -71,7 +71,7 @@ func outboxCommand(out io.Writer) *cobra.Command {
 		if err != nil {
 			return nil, nil, err
 		}
-		pool, err := notify.Pool(ctx, cfg)
+		pool, err := notifyd.Pool(ctx, cfg)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -9,8 +9,8 @@ import (
 
 	"mailproof/fakes/providers"
 	"mailproof/fakes/smtp"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/ops/trace"
-	"mailproof/system/sending/dlq"
 )
 
 func TestCommandsHandleSMSAndRequests(t *testing.T) {

@@ -22,8 +22,8 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/suppressions"
 	"mailproof/system/intake/campaign"
-	"mailproof/system/notify"
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/wiring"
 )
 
@@ -52,7 +52,7 @@ type rowStore struct {
 }
 
 func withRowStore(ctx context.Context, cfg config.Config, _ *slog.Logger, do func(context.Context, rowStore) error) error {
-	pool, err := notify.Pool(ctx, cfg)
+	pool, err := notifyd.Pool(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -244,7 +244,7 @@ func (h addressHashes) countNew(ctx context.Context) (int, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	pool, err := notify.Pool(ctx, config.Config{Settings: wiring.Settings{DatabaseURL: url, Instance: "dry-run", Pool: 1}})
+	pool, err := notifyd.Pool(ctx, config.Config{Settings: wiring.Settings{DatabaseURL: url, Instance: "dry-run", Pool: 1}})
 	if err != nil {
 		return len(h), err
 	}

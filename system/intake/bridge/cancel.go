@@ -10,8 +10,8 @@ import (
 	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/platform/logging"
-	"mailproof/system/sending/dlq"
 )
 
 type cancelEvent struct {

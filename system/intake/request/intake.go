@@ -10,11 +10,11 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/keybatch"
 	"mailproof/system/platform/logging"
 	"mailproof/system/platform/metrics"
-	"mailproof/system/sending/dlq"
 )
 
 // Crash points, each after a commit.

@@ -7,8 +7,8 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/worker"
 	"mailproof/system/mail"
-	"mailproof/system/sending/worker"
 )
 
 // Checking returns a function that renders as render does. It first applies the checks of a POST to a request

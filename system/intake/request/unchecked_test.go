@@ -11,9 +11,9 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/worker"
 	"mailproof/system/mail"
 	"mailproof/system/platform/metrics"
-	"mailproof/system/sending/worker"
 )
 
 type rowRenderer func(delivery.Row) ([]byte, error)

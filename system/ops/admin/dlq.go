@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/platform/httpserver"
-	"mailproof/system/sending/dlq"
 )
 
 // Operator does what operators ask for: see [dlq.Operator].

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/platform/httpserver"
-	"mailproof/system/sending/dlq"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/internal/plural"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/platform/terminal"
-	"mailproof/system/sending/dlq"
 )
 
 func (p Program) dlqCommand() *cobra.Command {

@@ -14,8 +14,8 @@ import (
 
 	"mailproof/system/delivery/holds"
 	"mailproof/system/delivery/parked"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/platform/terminal"
-	"mailproof/system/sending/dlq"
 )
 
 func (p Program) holdsCommand() *cobra.Command {

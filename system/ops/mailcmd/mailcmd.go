@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
+	"mailproof/system/dispatch/failover"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/reconciler"
-	"mailproof/system/sending/dlq"
-	"mailproof/system/sending/failover"
 )
 
 // Open starts one part of a service for a command, calls do with it, and closes it.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/ops/trace"
-	"mailproof/system/sending/dlq"
 )
 
 // A mail server writes what it likes into its replies.

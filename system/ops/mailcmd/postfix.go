@@ -10,11 +10,11 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/outcome/postfixlog"
 	"mailproof/system/outcome/postfixlog/logtail"
 	"mailproof/system/platform/logging"
 	"mailproof/system/platform/retry"
-	"mailproof/system/sending/dlq"
 )
 
 const postfixHelp = `Ask the mail provider now; $program does it regularly. Safe to repeat.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 func runReconcile(p Program, args string) error {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"mailproof/system/dispatch/failover"
 	"mailproof/system/platform/terminal"
-	"mailproof/system/sending/failover"
 )
 
 func (p Program) providerCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/delivery/readerhealth"
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 func (p Program) unknownCommand() *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	"mailproof/internal/plural"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 // decision records what an operator found out about one UNKNOWN email.

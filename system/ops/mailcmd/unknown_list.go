@@ -13,9 +13,9 @@ import (
 
 	"mailproof/internal/plural"
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
+	"mailproof/system/dispatch/failover"
 	"mailproof/system/platform/terminal"
-	"mailproof/system/sending/dlq"
-	"mailproof/system/sending/failover"
 )
 
 // unknownMail has what an operator needs to find an email in a mail server's log.

@@ -18,8 +18,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/parked"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/ops/trace"
-	"mailproof/system/sending/dlq"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/wakeup"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/platform/metrics"
-	"mailproof/system/sending/dlq"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
+	"mailproof/system/dispatch/failover"
 	"mailproof/system/ops/trace"
-	"mailproof/system/sending/failover"
 )
 
 // message is the screen of one row.

@@ -11,8 +11,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
+	"mailproof/system/dispatch/budget"
 	"mailproof/system/ops/readiness"
-	"mailproof/system/sending/budget"
 	"mailproof/system/watch/lanelate"
 	"mailproof/system/watch/outage"
 )

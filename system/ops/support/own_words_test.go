@@ -21,7 +21,7 @@ func TestTheWordingOfOwnErrorsIsShownWhole(t *testing.T) {
 	for _, pattern := range []string{
 		"mail/address.go", "mail/api.go", "mail/conn.go", "mail/mail.go", "mail/render.go", "mail/resend.go", "mail/session.go",
 		"mail/sms.go", "mail/smtp.go", "mail/twilio.go", "mail/compose.go", "mail/mailbox.go", "mail/connect.go",
-		"sending/worker/*.go", "sending/scheduler/*.go",
+		"dispatch/worker/*.go", "dispatch/scheduler/*.go",
 	} {
 		files, err := filepath.Glob("../../" + pattern)
 		require.NoError(t, err)

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/resendhook"
-	"mailproof/system/sending/dlq"
 )
 
 func (s site) trace(asked string) trace.Report {

@@ -9,8 +9,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/copies"
+	"mailproof/system/dispatch/sms"
 	"mailproof/system/ops/trace"
-	"mailproof/system/sending/sms"
 )
 
 const (

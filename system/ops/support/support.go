@@ -26,12 +26,12 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/parked"
+	"mailproof/system/dispatch/dlq"
+	"mailproof/system/dispatch/failover"
 	"mailproof/system/ops/readiness"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/httpserver"
-	"mailproof/system/sending/dlq"
-	"mailproof/system/sending/failover"
 	"mailproof/system/watch/outage"
 )
 

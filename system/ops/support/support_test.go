@@ -25,12 +25,12 @@ import (
 	deliverytables "mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/parked"
 	"mailproof/system/delivery/wakeup"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/ops/readiness"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/pgsession"
-	"mailproof/system/sending/dlq"
 	"mailproof/system/watch/outage"
 	"mailproof/system/wiring/migrations"
 )

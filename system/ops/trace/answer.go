@@ -11,9 +11,9 @@ import (
 	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/sendagain"
+	"mailproof/system/dispatch/dlq"
+	"mailproof/system/dispatch/sms"
 	"mailproof/system/mail"
-	"mailproof/system/sending/dlq"
-	"mailproof/system/sending/sms"
 )
 
 // Tones of an answer, as the page's style.css names them.

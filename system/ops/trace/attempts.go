@@ -12,9 +12,9 @@ import (
 
 	"mailproof/internal/plural"
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/failover"
 	"mailproof/system/mail"
 	"mailproof/system/platform/logging"
-	"mailproof/system/sending/failover"
 )
 
 // The outcomes in table failed_attempts.

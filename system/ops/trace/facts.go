@@ -9,9 +9,9 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/copies"
 	"mailproof/system/delivery/holds"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/logging"
-	"mailproof/system/sending/dlq"
 )
 
 // Facts are what is known about a message. Their methods say in plain words what happened to it, for each screen of the

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 func row(key, mailType, status string) Mail {

@@ -21,10 +21,10 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/platform/logging"
-	"mailproof/system/sending/dlq"
 )
 
 type Tracer struct {

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/outcome/resendhook"
-	"mailproof/system/sending/dlq"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)

@@ -19,7 +19,7 @@ import (
 	"mailproof/system/delivery/copies"
 	"mailproof/system/delivery/retention"
 	"mailproof/system/delivery/suppressions"
-	"mailproof/system/sending/worker"
+	"mailproof/system/dispatch/worker"
 	"mailproof/system/testkit/explaintest"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
+	"mailproof/system/dispatch/worker"
 	"mailproof/system/mail"
-	"mailproof/system/sending/worker"
 )
 
 // refHeader repeats the reference, for providers that replace the Message-ID.

@@ -18,7 +18,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/rowmodel"
 	"mailproof/system/delivery/wakeup"
-	"mailproof/system/notify/config"
+	"mailproof/system/notifyd/config"
 	"mailproof/system/platform/amqp"
 )
 

@@ -29,7 +29,7 @@ const (
 // The structs are read from their source, because that of bookingd is in a package main.
 var services = []struct{ name, dir, config string }{
 	{"bookingd", "system/cmd/bookingd", "config"},
-	{"notifyd", "system/notify/config", "Config"},
+	{"notifyd", "system/notifyd/config", "Config"},
 	{"monolithd", "system/monolith", "Config"},
 }
 

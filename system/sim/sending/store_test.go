@@ -10,7 +10,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/rowmodel"
-	"mailproof/system/sending/budget"
+	"mailproof/system/dispatch/budget"
 	"mailproof/system/watch/lanelate"
 )
 

@@ -16,10 +16,10 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery/rowmodel"
 	"mailproof/system/delivery/wakeup"
+	"mailproof/system/dispatch/budget"
 	"mailproof/system/monolith/polling"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/tcp"
-	"mailproof/system/sending/budget"
 )
 
 const (

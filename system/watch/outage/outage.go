@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"mailproof/system/delivery"
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
+	"mailproof/system/dispatch/budget"
 	"mailproof/system/platform/retry"
-	"mailproof/system/sending/budget"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/sending/dlq"
+	"mailproof/system/dispatch/dlq"
 )
 
 const (

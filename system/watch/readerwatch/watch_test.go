@@ -22,8 +22,8 @@ import (
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/readerhealth"
+	"mailproof/system/dispatch/dlq"
 	"mailproof/system/platform/metrics"
-	"mailproof/system/sending/dlq"
 )
 
 var servers = teststack.Shared{Spec: infra.Spec{Postgres: true}, Migrate: func(ctx context.Context, url string) error {
