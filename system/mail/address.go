@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	netmail "net/mail"
+	"regexp"
 	"strings"
 
 	"mailproof/system/contract/address"
@@ -19,7 +20,7 @@ var ErrAddress = errors.New("malformed email address")
 // brackets of a command. It also refuses invisible characters, and punctuation
 // that was copied with the address. The error names no address: it is logged.
 func ParseAddress(addr string) (string, error) {
-	if _, err := parseAddrSpec(addr); err != nil {
+	if _, err := ParseAddrSpec(addr); err != nil {
 		return "", err
 	}
 	if err := address.CheckCharacters(addr); err != nil {
@@ -28,9 +29,9 @@ func ParseAddress(addr string) (string, error) {
 	return addr, nil
 }
 
-// parseAddrSpec checks only the syntax. That is enough for a sender, which the operator has chosen.
-func parseAddrSpec(addr string) (string, error) {
-	local, domain, ok := cutLast(addr, '@')
+// ParseAddrSpec checks only the syntax. That is enough for a sender, which the operator has chosen.
+func ParseAddrSpec(addr string) (string, error) {
+	local, domain, ok := strings.CutLast(addr, "@")
 	bad := strings.IndexFunc(addr, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`<>",;:\()[]`, r) })
 	switch {
 	case addr == "":
@@ -57,10 +58,16 @@ func parseAddrSpec(addr string) (string, error) {
 	return addr, nil
 }
 
-func cutLast(s string, sep byte) (before, after string, ok bool) {
-	i := strings.LastIndexByte(s, sep)
-	if i < 0 {
-		return s, "", false
+// ErrNumber marks a phone number that no SMS can be sent to.
+var ErrNumber = errors.New("malformed phone number")
+
+var e164 = regexp.MustCompile(`^\+[1-9]\d{6,14}$`)
+
+// ParseNumber checks a phone number in the form E.164 ("+4915112345678") and returns it unchanged.
+// The error names no number: it is logged.
+func ParseNumber(number string) (string, error) {
+	if !e164.MatchString(number) {
+		return "", fmt.Errorf("%w: write + and 7 to 15 digits, the country code first, without spaces (E.164)", ErrNumber)
 	}
-	return s[:i], s[i+1:], true
+	return number, nil
 }

@@ -10,19 +10,18 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"mailproof/system/platform/plaintext"
 )
 
 // maxAnswer limits the header and the body of an answer. Twilio's repeat the text, and have 11 kB at most.
 const maxAnswer = 64 << 10
 
-// headerText reports whether s is a valid value of a request header.
-func headerText(s string) bool {
-	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
-}
+// errorLine makes one bounded line of the message in an API's error.
+func errorLine(message string) string { return plaintext.Shorten(plaintext.Line(message), 200) }
 
 func parseAPIURL(provider, s string) (*url.URL, error) {
 	u, err := url.Parse(s)
@@ -60,7 +59,7 @@ func (a *api) connect(provider string, agents []string) error {
 	}
 	a.agents = make(chan string, len(agents))
 	for _, name := range agents {
-		if !headerText(name) {
+		if !plaintext.IsHeaderValue(name) {
 			return fmt.Errorf("the User-Agent for %s: need printable ASCII", provider)
 		}
 		a.agents <- name

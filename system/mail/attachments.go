@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"mailproof/system/contract"
+	"mailproof/system/platform/plaintext"
 )
 
 const (
@@ -42,7 +43,7 @@ func filesOf(attachments []contract.Attachment) (files []file, err error) {
 
 // fileOf makes one line of the name. That also removes the marks of direction, which can hide an extension.
 func fileOf(a contract.Attachment) (f file, err error) {
-	f = file{Filename: words(visible(a.Filename)), Content: a.Content, ContentID: a.ContentID}
+	f = file{Filename: plaintext.Words(plaintext.Visible(a.Filename)), Content: a.Content, ContentID: a.ContentID}
 	switch {
 	case f.Filename == "":
 		return f, errors.New("filename is empty")
@@ -57,7 +58,7 @@ func fileOf(a contract.Attachment) (f file, err error) {
 
 func contentType(given string) (string, error) {
 	kind, params, err := mime.ParseMediaType(given)
-	if err != nil || !strings.Contains(kind, "/") || !headerText(given) || len(given) > maxContentType {
+	if err != nil || !strings.Contains(kind, "/") || !plaintext.IsHeaderValue(given) || len(given) > maxContentType {
 		return "", fmt.Errorf("content_type %.100q is no media type such as application/pdf", given)
 	}
 	if strings.HasPrefix(kind, "multipart/") || strings.HasPrefix(kind, "message/") {
@@ -73,7 +74,7 @@ func (f file) disposition() string {
 	if f.ContentID != "" {
 		kind = "inline"
 	}
-	if headerText(f.Filename) && !strings.ContainsAny(f.Filename, `"\<`) && !strings.Contains(f.Filename, "=?") {
+	if plaintext.IsHeaderValue(f.Filename) && !strings.ContainsAny(f.Filename, `"\<`) && !strings.Contains(f.Filename, "=?") {
 		return kind + `; filename="` + f.Filename + `"`
 	}
 	return kind + ";\r\n filename*=utf-8''" + strings.ReplaceAll(url.QueryEscape(f.Filename), "+", "%20") // RFC 2231

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"mailproof/system/contract"
+	"mailproof/system/platform/plaintext"
 )
 
 const (
@@ -89,13 +90,13 @@ func campaignFields(template string, d contract.CampaignData, unsubscribe string
 			return nil, fmt.Errorf("data.fields has %s, which is the name of a built-in field", name)
 		}
 	}
-	fields["Name"], fields["Link"], fields[fieldUnsubscribe] = oneLine(d.Name), visible(d.Link), unsubscribe
+	fields["Name"], fields["Link"], fields[fieldUnsubscribe] = oneLine(d.Name), plaintext.Visible(d.Link), unsubscribe
 	if headline := oneLine(d.Headline); headline != "" {
 		fields["Headline"] = headline
 	}
 	var shown list
 	for _, p := range paragraphs(d.Text) {
-		shown = append(shown, shorten(p, maxParagraph))
+		shown = append(shown, plaintext.Shorten(p, maxParagraph))
 	}
 	if len(shown) > 0 {
 		fields["Paragraphs"] = shown[:min(len(shown), maxParagraphs)]
@@ -145,7 +146,7 @@ func (t *Templates) checkCampaign(name, locale string, d contract.CampaignData) 
 // error holds no value of a field.
 func CheckCampaign(d contract.CampaignData) error {
 	for _, f := range []struct{ name, value string }{{"headline", d.Headline}, {"name", d.Name}} {
-		if n := utf8.RuneCountInString(words(visible(f.value))); n > maxField {
+		if n := utf8.RuneCountInString(plaintext.Words(plaintext.Visible(f.value))); n > maxField {
 			return fmt.Errorf("data.%s has %d characters, an email shows %d", f.name, n, maxField)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"mailproof/system/contract"
+	"mailproof/system/platform/plaintext"
 )
 
 // CheckCommon returns an error for the first placeholder in the values that a campaign's author gives to all
@@ -36,7 +37,7 @@ func (t *Templates) CheckCommon(d contract.CampaignData) error {
 
 // firstPlaceholder returns "" for a text without a leftover.
 func (t *Templates) firstPlaceholder(text string) string {
-	text = visible(text)
+	text = plaintext.Visible(text)
 	if t != nil {
 		text = withoutDeclared(text, t.declared)
 	}

@@ -58,7 +58,7 @@ func (r *Renderer) compose(in Rendering, p parts) ([]byte, error) {
 		w.write("\r\n--", boundary, "--\r\n")
 	}
 	body := attach(w.Bytes(), p.files, id)
-	if err := checkLines(body); err != nil {
+	if err := CheckLines(body); err != nil {
 		return nil, fmt.Errorf("compose: %w", err)
 	}
 	return body, nil

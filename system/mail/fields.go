@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"mailproof/system/contract"
+	"mailproof/system/platform/plaintext"
 )
 
 // list prints as "a, b".
@@ -34,7 +35,7 @@ func decodeFields(data contract.Fields) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return mapTexts(object, func(s string) any { return trimLink(visible(s)) }), nil
+	return mapTexts(object, func(s string) any { return trimLink(plaintext.Visible(s)) }), nil
 }
 
 // mapTexts copies an object with each text changed.

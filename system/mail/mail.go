@@ -7,16 +7,6 @@ import (
 	"time"
 )
 
-// Message is a rendered email. Its bytes are the same in every attempt.
-type Message struct {
-	From           string
-	To             string
-	IdempotencyKey string // the dedupe key, for a provider that knows keys
-	Bytes          []byte // RFC 5322 with CRLF, the JSON request of an HTTP API, or the text of an SMS
-	// Expires is when the provider must drop an SMS that is still queued; zero: never.
-	Expires time.Time
-}
-
 // EmailSender sends emails to one mail server (M6-09).
 type EmailSender interface {
 	// Send makes one attempt, within time limits of its own. It calls beforeCommit, which may be nil, right

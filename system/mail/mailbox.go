@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"mailproof/system/contract/address"
+	"mailproof/system/platform/plaintext"
 )
 
 // mailbox is an address, and a display name that is one line or empty.
@@ -20,7 +21,7 @@ func ParseFrom(from string) (name, address string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if _, domain, _ := cutLast(m.address, '@'); !isASCII([]byte(domain)) {
+	if _, domain, _ := strings.CutLast(m.address, "@"); !plaintext.IsASCII([]byte(domain)) {
 		return "", "", fmt.Errorf("%q is no domain for Message-IDs: write it in ASCII (xn--…)", domain)
 	}
 	return m.name, m.address, nil
@@ -37,7 +38,7 @@ func parseReplyTo(s string) (mailbox, error) {
 		return mailbox{}, err
 	case strings.Contains(m.name, "@") && !strings.HasPrefix(strings.TrimSpace(s), `"`):
 		return mailbox{}, errors.New("write one address; a name with @ needs quotes")
-	case !isASCII([]byte(m.address)):
+	case !plaintext.IsASCII([]byte(m.address)):
 		return mailbox{}, errors.New("the address has no ASCII form, so a server without SMTPUTF8 could not take the email")
 	}
 	return m, nil
@@ -48,11 +49,11 @@ func trimInvisible(s string) string { return strings.TrimFunc(s, address.IsInvis
 func parseMailbox(s string) (mailbox, error) {
 	name := ""
 	address := trimInvisible(s)
-	if before, after, ok := cutLast(address, '<'); ok && strings.HasSuffix(after, ">") {
+	if before, after, ok := strings.CutLast(address, "<"); ok && strings.HasSuffix(after, ">") {
 		name = strings.TrimSpace(before)
 		address = trimInvisible(strings.TrimSuffix(after, ">"))
 	}
-	if _, err := parseAddrSpec(address); err != nil {
+	if _, err := ParseAddrSpec(address); err != nil {
 		return mailbox{}, fmt.Errorf("%w; write hello@shop.test or My Shop <hello@shop.test>", err)
 	}
 	if strings.HasPrefix(name, `"`) || strings.HasPrefix(name, "=?") {
@@ -71,7 +72,7 @@ func parseMailbox(s string) (mailbox, error) {
 
 // header is the mailbox in an email's header, with its name in ASCII.
 func (m mailbox) header() string {
-	if !isASCII([]byte(m.name)) {
+	if !plaintext.IsASCII([]byte(m.name)) {
 		return m.encoded()
 	}
 	return m.plain()

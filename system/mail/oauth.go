@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/system/platform/plaintext"
+
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 )
@@ -145,7 +147,7 @@ func readToken(path string) (string, error) {
 
 func checkToken(text string) (string, error) {
 	token := strings.TrimSpace(text)
-	if len(text) > maxToken || !headerText(token) || strings.ContainsAny(token, ` "`) {
+	if len(text) > maxToken || !plaintext.IsHeaderValue(token) || strings.ContainsAny(token, ` "`) {
 		return "", senderRejected(Failure{Stage: StageAuth, Err: errors.New("OAuth token: need one word of printable ASCII, at most 16 KiB")})
 	}
 	return token, nil

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"mailproof/system/contract/address"
+	"mailproof/system/platform/plaintext"
 )
 
 // With PIPELINING, the envelope of an email may follow the final dot of the one before it, without waiting for that reply
@@ -42,7 +43,7 @@ type announcement struct {
 
 func (c connected) Announce(m Message) EmailSender {
 	m.To = address.Trim(m.To)
-	if !isASCII([]byte(m.From+m.To)) || checkMessage(m) != nil { // its envelope depends on the session, or it has none
+	if !plaintext.IsASCII([]byte(m.From+m.To)) || checkMessage(m) != nil { // its envelope depends on the session, or it has none
 		return unannounced{c}
 	}
 	a := &announcement{connected: c, m: m}

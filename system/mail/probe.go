@@ -7,6 +7,7 @@ import (
 	"github.com/emersion/go-smtp"
 
 	"mailproof/system/contract/address"
+	"mailproof/system/platform/plaintext"
 )
 
 // Probe checks without an email that the server accepts the login, the sender's address and a recipient, over a
@@ -44,7 +45,7 @@ func (s *SMTPSender) Probe(ctx context.Context, from string) error {
 func (c *session) probeSender(ctx context.Context, from, to string) error {
 	defer c.endWith(ctx)()
 	c.reset = true
-	err := c.client.Mail(from, &smtp.MailOptions{UTF8: !isASCII([]byte(from + to))})
+	err := c.client.Mail(from, &smtp.MailOptions{UTF8: !plaintext.IsASCII([]byte(from + to))})
 	if err == nil {
 		return nil
 	}

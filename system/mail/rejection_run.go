@@ -45,7 +45,7 @@ func (r *RejectionRun) Observe(recipient string, err error) error {
 		return err
 	}
 	f := rejected.Failure
-	_, domain, _ := cutLast(strings.ToLower(recipient), '@')
+	_, domain, _ := strings.CutLast(strings.ToLower(recipient), "@")
 	if !r.runOf(pattern(f, recipient)).add(domain) {
 		return err
 	}
@@ -88,7 +88,7 @@ var varying = regexp.MustCompile(`\b(id|ref|reference|session)\b[=: #]+\S+|\S*(\
 
 // pattern is equal for replies that differ only in ids and in the recipient.
 func pattern(f Failure, recipient string) string {
-	local, _, _ := cutLast(strings.ToLower(recipient), '@')
+	local, _, _ := strings.CutLast(strings.ToLower(recipient), "@")
 	words := strings.Fields(varying.ReplaceAllString(wording(f, "", recipient), ""))
 	words = slices.DeleteFunc(words, func(w string) bool { return len(local) > 2 && strings.Trim(w, `"':,.()[]`) == local })
 	return fmt.Sprintln(f.Stage, f.Code, f.Enhanced, words)

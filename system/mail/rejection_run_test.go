@@ -51,7 +51,7 @@ func TestRejectionRun(t *testing.T) {
 		"address that a relay quotes": {9, always("550 host mx said: 550 no such user"), 0},
 		"size":                        {9, always("554 Message too large"), 0},
 		"ids and recipients differ": {9, func(n int, to string) string {
-			local, domain, _ := cutLast(to, '@')
+			local, domain, _ := strings.CutLast(to, "@")
 			return fmt.Sprintf("554 <%s>: Nope %s at %s, id=%s (%x1.%d) - gsmtp", strings.ToUpper(to), local, domain, strings.Repeat("q", n), n*7919, n)
 		}, 20},
 		"words differ": {9, func(n int, _ string) string { return "554 N" + strings.Repeat("o", n) }, 0},

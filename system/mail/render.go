@@ -2,22 +2,18 @@ package mail
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"log/slog"
-	"mime"
 	netmail "net/mail"
 	"net/url"
 	"strings"
 	"time"
 
 	"mailproof/system/contract"
+	"mailproof/system/platform/plaintext"
 )
 
-const (
-	maxKey   = 256 // the longest key that Resend takes (OB-04)
-	maxField = 200 // runes of a subject, a headline, or a name in a header
-)
+const maxField = 200 // runes of a subject, a headline, or a name in a header
 
 // RendererConfig names the sender.
 type RendererConfig struct {
@@ -51,7 +47,7 @@ func NewRenderer(cfg RendererConfig) (*Renderer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("renderer: sender: %w", err)
 	}
-	_, domain, _ := cutLast(address, '@')
+	_, domain, _ := strings.CutLast(address, "@")
 	r := &Renderer{from: address, fromName: name, domain: domain, templates: cfg.Templates, signer: cfg.Signer}
 	r.log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	r.fromHeader = (&netmail.Address{Name: name, Address: address}).String()
@@ -139,7 +135,7 @@ func (r *Renderer) body(in Rendering, compose func(Rendering, parts) ([]byte, er
 	if err := in.checkRecipient(); err != nil {
 		return nil, err
 	}
-	if err := checkKey(in.DedupeKey); err != nil {
+	if err := CheckKey(in.DedupeKey); err != nil {
 		return nil, err
 	}
 	p, err := r.parts(in)
@@ -235,20 +231,6 @@ func (in Rendering) fields(unsubscribe string) (fields map[string]any, name stri
 	return fields, "", err
 }
 
-// checkKey rejects a key that could not be sent in a header.
-func checkKey(key string) error {
-	if key == "" || len(key) > maxKey {
-		return fmt.Errorf("dedupe key of %d characters, need 1 to %d", len(key), maxKey)
-	}
-	if strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return errors.New("dedupe key: only printable ASCII without spaces may appear in a header")
-	}
-	if plain, err := new(mime.WordDecoder).DecodeHeader(key); err != nil || plain != key {
-		return errors.New("dedupe key: a mail server would decode it (RFC 2047) and read another key")
-	}
-	return nil
-}
-
 // view is what the template of a ticket sees: one line each, without control characters.
 type view struct {
 	BookingID, Name, Event, Price string
@@ -260,13 +242,13 @@ func (v view) ofTicket() map[string]any {
 }
 
 func newView(in Rendering) view {
-	v := view{BookingID: wholeLine(in.BookingID), Name: wholeLine(in.Data.Name), Event: wholeLine(in.Data.Event)}
-	v.Price = strings.TrimSpace(wholeLine(in.Data.Amount) + " " + wholeLine(in.Data.Currency))
+	v := view{BookingID: plaintext.Line(in.BookingID), Name: plaintext.Line(in.Data.Name), Event: plaintext.Line(in.Data.Event)}
+	v.Price = strings.TrimSpace(plaintext.Line(in.Data.Amount) + " " + plaintext.Line(in.Data.Currency))
 	if in.Data.Amount == "" {
 		v.Price = ""
 	}
 	for _, s := range in.Data.Seats {
-		v.Seats = append(v.Seats, wholeLine(s))
+		v.Seats = append(v.Seats, plaintext.Line(s))
 	}
 	return v
 }

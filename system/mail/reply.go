@@ -14,6 +14,7 @@ import (
 	"github.com/emersion/go-smtp"
 
 	"mailproof/system/platform/logging"
+	"mailproof/system/platform/plaintext"
 )
 
 func failure(ctx context.Context, stage Stage, err error) Failure {
@@ -73,7 +74,9 @@ func isTimeout(err error) bool {
 const maxLogText = 300 // characters
 
 // logText masks and shortens a server's reply for logs and the database.
-func logText(s string) string { return shorten(words(logging.Mask(visible(s))), maxLogText) }
+func logText(s string) string {
+	return plaintext.Shorten(plaintext.Words(logging.Mask(plaintext.Visible(s))), maxLogText)
+}
 
 var enhancedCode = regexp.MustCompile(`(?m)^2\.\d{1,3}\.\d{1,3}(\s+|$)`)
 

@@ -89,7 +89,7 @@ func TestRepliesOfServers(t *testing.T) {
 func TestWordsOfAnAddressDecideNothing(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{"throttled@a.example", "a@rate-limit.example", "Daily-Quota-Exceeded@a.example", "a@submissionquotaexceeded.example", "throttled@x.y"} {
-		local, domain, _ := cutLast(to, '@')
+		local, domain, _ := strings.CutLast(to, "@")
 		for _, quoted := range []string{to, "<" + to + ">:", "<" + local + ">", local + "...", "'" + local + "'", domain, "mx." + domain, strings.ToUpper(to)} {
 			err := heard(t, StageRcpt, "550 "+quoted+" refused", to)
 			require.Equal(t, "email", label(t, err, to), quoted)

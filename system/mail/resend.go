@@ -70,7 +70,7 @@ func checkRequest(m Message) error {
 	if _, err := ParseAddress(address.Trim(m.To)); err != nil {
 		return fmt.Errorf("recipient: %w", err)
 	}
-	if err := checkKey(m.IdempotencyKey); err != nil {
+	if err := CheckKey(m.IdempotencyKey); err != nil {
 		return err
 	}
 	if len(m.Bytes) < 2 || m.Bytes[0] != '{' {
@@ -111,7 +111,7 @@ type resendError struct {
 func ClassifyResend(status int, h http.Header, body []byte, whole bool) (string, error) {
 	var said resendError
 	_ = json.Unmarshal(body, &said) // a proxy's page has no name: the status decides
-	text := strings.TrimSpace(said.Name + ": " + oneLine(said.Message))
+	text := strings.TrimSpace(said.Name + ": " + errorLine(said.Message))
 	if said.Name == "" {
 		text = cmp.Or(http.StatusText(status), "no name")
 	}

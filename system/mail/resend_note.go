@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"mailproof/system/platform/plaintext"
+
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
 )
@@ -46,7 +48,7 @@ func (tr *translation) readNote(f templateFile) error {
 	if err := tr.text.ExecuteTemplate(&note, noteTemplate, map[string]any{}); err != nil {
 		return fmt.Errorf("%w; {{define %q}} can show no field", plainError(err), noteTemplate)
 	}
-	tr.note = words(note.String())
+	tr.note = plaintext.Words(note.String())
 	return nil
 }
 
@@ -55,7 +57,7 @@ func (tr *translation) noteIn(locale string) string {
 	if tr.note != "" {
 		return tr.note
 	}
-	for more := true; more; locale, _, more = cutLast(locale, '-') {
+	for more := true; more; locale, _, more = strings.CutLast(locale, "-") {
 		if note, ok := notes[locale]; ok {
 			return note
 		}
@@ -67,7 +69,7 @@ func (tr *translation) noteIn(locale string) string {
 func (tr *translation) withNote(p parts, locale string) parts {
 	note := tr.noteIn(locale)
 	text := note + "\n\n" + p.text
-	if tr.sms && checkSMS(text) != nil {
+	if tr.sms && CheckSMS(text) != nil {
 		return p
 	}
 	p.text = text

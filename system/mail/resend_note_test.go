@@ -76,7 +76,7 @@ func TestNoteIsTheFirstThingInAnyHTML(t *testing.T) {
 }
 
 func TestNoteNeverCostsAnSMS(t *testing.T) {
-	long := strings.Repeat("a", maxSMS)
+	long := strings.Repeat("a", MaxSMS)
 	for text, want := range map[string]string{"Code 1": notes["de"] + "\n\nCode 1", long: long} {
 		got := sentAgain(t, map[string]string{"hi.de.sms": text}, Rendering{Template: "hi", Channel: contract.SMS, To: "+4915112345678"})
 		require.Equal(t, want, string(got))

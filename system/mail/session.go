@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/system/platform/plaintext"
+
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
 )
@@ -241,7 +243,7 @@ func (c *session) begin(ctx context.Context, m Message) (data *smtp.DataCommand,
 		}
 		c.reset = false
 	}
-	utf8 := !isASCII([]byte(m.From + m.To))
+	utf8 := !plaintext.IsASCII([]byte(m.From + m.To))
 	if ok, _ := c.client.Extension("SMTPUTF8"); utf8 && !ok {
 		return nil, &PermanentError{Failure{Stage: StageMail, Err: fmt.Errorf("%w: it needs SMTPUTF8, which the server does not offer", ErrAddress)}}
 	}

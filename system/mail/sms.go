@@ -1,29 +1,10 @@
 package mail
 
 import (
-	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf16"
 )
-
-// maxSMS is the longest text that Twilio takes, in UTF-16 code units: an emoji counts twice.
-const maxSMS = 1600
-
-// ErrNumber marks a phone number that no SMS can be sent to.
-var ErrNumber = errors.New("malformed phone number")
-
-var e164 = regexp.MustCompile(`^\+[1-9]\d{6,14}$`)
-
-// ParseNumber checks a phone number in the form E.164 ("+4915112345678") and returns it unchanged.
-// The error names no number: it is logged.
-func ParseNumber(number string) (string, error) {
-	if !e164.MatchString(number) {
-		return "", fmt.Errorf("%w: write + and 7 to 15 digits, the country code first, without spaces (E.164)", ErrNumber)
-	}
-	return number, nil
-}
 
 // SMS returns the templates of the .sms files, or the built-in ones.
 func (t *Templates) SMS() *Templates {
@@ -45,20 +26,10 @@ func (tr *translation) executeSMS(fields map[string]any) (parts, error) {
 		return parts{}, plainError(err)
 	}
 	text := strings.TrimSpace(out.String())
-	if err := checkSMS(text); err != nil {
+	if err := CheckSMS(text); err != nil {
 		return parts{}, fmt.Errorf("%s: %w", tr.text.Name(), err)
 	}
 	return parts{text: text}, nil
-}
-
-func checkSMS(text string) error {
-	switch n := len(utf16.Encode([]rune(text))); {
-	case n == 0:
-		return errors.New("the SMS is empty")
-	case n > maxSMS:
-		return fmt.Errorf("the SMS has %d characters, the limit is %d", n, maxSMS)
-	}
-	return nil
 }
 
 // executeShortened renders a ticket that is too long for an SMS, so that a large booking from Kafka does not lose it.

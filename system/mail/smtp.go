@@ -332,13 +332,13 @@ func (p *slot) quit() {
 
 // checkMessage rejects an email that no server could accept.
 func checkMessage(m Message) error {
-	if _, err := parseAddrSpec(m.From); err != nil {
+	if _, err := ParseAddrSpec(m.From); err != nil {
 		return &PermanentError{Failure{Stage: StageMail, Err: fmt.Errorf("sender: %w", err)}}
 	}
 	if _, err := ParseAddress(m.To); err != nil {
 		return &PermanentError{Failure{Stage: StageRcpt, Err: fmt.Errorf("recipient: %w", err)}}
 	}
-	err := checkLines(m.Bytes)
+	err := CheckLines(m.Bytes)
 	if err == nil && m.Bytes[0] == '{' { // only a JSON request begins with {
 		err = errors.New("the stored email is a request of an HTTP API: it was rendered for another transport")
 	}
@@ -346,36 +346,4 @@ func checkMessage(m Message) error {
 		return &PermanentError{Failure{Stage: StageBody, Err: err}}
 	}
 	return nil
-}
-
-// checkLines rejects a bare CR or LF. Servers disagree about whether it ends a line, so such a body
-// can smuggle a second email (RFC 5321 2.3.8).
-func checkLines(b []byte) error {
-	if len(b) == 0 {
-		return errors.New("the email is empty")
-	}
-	pairs := bytes.Count(b, []byte("\r\n"))
-	if bytes.Count(b, []byte{'\n'}) == pairs && bytes.Count(b, []byte{'\r'}) == pairs && bytes.IndexByte(b, 0) < 0 {
-		return nil
-	}
-	for i, c := range b { // find the position for the error
-		switch {
-		case c == '\n' && (i == 0 || b[i-1] != '\r'):
-			return fmt.Errorf("bare LF at byte %d", i)
-		case c == '\r' && (i == len(b)-1 || b[i+1] != '\n'):
-			return fmt.Errorf("bare CR at byte %d", i)
-		case c == 0:
-			return fmt.Errorf("NUL at byte %d", i)
-		}
-	}
-	return nil
-}
-
-func isASCII(b []byte) bool {
-	for _, c := range b {
-		if c > 127 {
-			return false
-		}
-	}
-	return true
 }

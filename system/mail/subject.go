@@ -5,6 +5,8 @@ import (
 	"mime"
 	"strings"
 	"unicode/utf8"
+
+	"mailproof/system/platform/plaintext"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 // literal encodes a subject that looks as if it were encoded (RFC 2047): a mail client would decode
 // it, and show another text than the customer's. Package mime encodes only a subject that is not ASCII.
 func literal(subject string) string {
-	if !strings.Contains(subject, "=?") || !isASCII([]byte(subject)) {
+	if !strings.Contains(subject, "=?") || !plaintext.IsASCII([]byte(subject)) {
 		return subject
 	}
 	return strings.Join(encodedWords(subject), " ")

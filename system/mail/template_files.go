@@ -109,7 +109,7 @@ func meantAsTemplate(name string) bool {
 }
 
 func readTemplateFile(folder fs.FS, name, shownAs string) (templateFile, error) {
-	stem, ext, _ := cutLast(name, '.')
+	stem, ext, _ := strings.CutLast(name, ".")
 	f := templateFile{path: shownAs, html: strings.HasPrefix(strings.ToLower(ext), "htm"), sms: strings.EqualFold(ext, "sms")}
 	parts := templateFileName.FindStringSubmatch(stem)
 	if parts == nil {

@@ -293,7 +293,7 @@ func wantedTag(locale string) string {
 }
 
 func closestLocale(locales []string, tag string) string {
-	for more := true; more; tag, _, more = cutLast(tag, '-') {
+	for more := true; more; tag, _, more = strings.CutLast(tag, "-") {
 		if slices.Contains(locales, tag) {
 			return tag
 		}

@@ -44,7 +44,7 @@ func NewTwilioSender(settings TwilioSettings, userAgents []string, timeout time.
 // is a form too.
 func (s *TwilioSender) Send(ctx context.Context, m Message, beforeCommit func() error) (string, error) {
 	_, err := ParseNumber(m.To)
-	if err = cmp.Or(err, checkKey(m.IdempotencyKey), checkSMS(string(m.Bytes))); err != nil {
+	if err = cmp.Or(err, CheckKey(m.IdempotencyKey), CheckSMS(string(m.Bytes))); err != nil {
 		return "", &PermanentError{Failure{Stage: StageRender, Err: err}}
 	}
 	if !m.Expires.IsZero() && time.Until(m.Expires) < time.Second { // the shortest ValidityPeriod
@@ -96,7 +96,7 @@ func (s *TwilioSender) form(m Message) url.Values {
 // TwilioCallbackKey returns the dedupe key in the query of a status callback.
 func TwilioCallbackKey(query url.Values) (dedupeKey string, ok bool) {
 	key, err := base64.RawURLEncoding.DecodeString(query.Get("key"))
-	return string(key), err == nil && checkKey(string(key)) == nil
+	return string(key), err == nil && CheckKey(string(key)) == nil
 }
 
 // Close implements [EmailSender].
@@ -175,7 +175,7 @@ func (s TwilioSettings) classify(status int, h http.Header, body []byte, whole b
 	_ = json.Unmarshal(body, &said) // a proxy's page has no code: the status decides
 	text := cmp.Or(http.StatusText(status), "no text")
 	if said.Code != 0 {
-		text = fmt.Sprintf("error %d: %s", said.Code, oneLine(phoneNumber.ReplaceAllString(said.Message, "$1***$2")))
+		text = fmt.Sprintf("error %d: %s", said.Code, errorLine(phoneNumber.ReplaceAllString(said.Message, "$1***$2")))
 	}
 	f := Failure{Stage: StageResponse, Code: status, Err: errors.New(text), RetryAfter: retryAfter(h)}
 	switch r := s.rowOf(status, said.Code); {

@@ -15,6 +15,7 @@
 //	secreturl   keeps the password of a URL out of errors and logs
 //	logging     writes the log
 //	terminal    escapes the text of others where people read it
+//	plaintext   cleans the text of others for a header, an email or a log
 //	metrics     the counters of /metrics
 //	observe     the metrics of database pools and consumer groups
 //	failpoint   the crash points, which a release build does not have
