@@ -34,7 +34,7 @@ forbidden() {
 }
 # The folders, from the bottom up. Each may import only those before it.
 top_order="internal fakes loadgen harness reports apptest scenarios benchmarks packaging system cmd"
-system_order="contract platform outbox mail delivery send booking dispatch outcome watch intake ops wiring notifyd monolith cmd testkit sim"
+system_order="contract platform outbox provider render delivery send booking dispatch outcome watch intake ops wiring notifyd monolith cmd testkit sim"
 # Reads lines of an importer and an import, and prints those that break the order of the folders below a prefix.
 upward_imports() { # prefix, order
   awk -v prefix="$1" -v order="$2" '

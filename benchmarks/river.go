@@ -37,7 +37,7 @@ func (r *runner) buildRiver(ctx context.Context) (riverBuild, error) {
 	}
 	return riverBuild{
 		binary: filepath.Join(folder, "river-campaign"), client: filepath.Join(folder, "client"),
-		templates: filepath.Join(root, "system", "mail", "templates"),
+		templates: filepath.Join(root, "system", "render", "templates"),
 	}, nil
 }
 

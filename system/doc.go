@@ -8,17 +8,18 @@
 //	testkit   helpers for the tests of several folders
 //	cmd       the programs bookingd, notifyd and monolithd
 //	monolith  monolithd: orders and their emails, with one database and no broker
-//	notify    notifyd: its settings, start and stop, and its lanes
+//	notifyd   notifyd: its settings, start and stop, and its lanes
 //	wiring    the settings and parts that notifyd and monolithd build alike
 //	ops       for operators: commands, the support page, traces and readiness
 //	intake    turns events, requests and campaigns into rows
 //	watch     reads the database at intervals, and raises alerts
 //	outcome   learns what became of an email
-//	sending   chooses the next email and its provider, sends it, and recovers the stuck ones
+//	dispatch  chooses the next email and its provider, sends it, and recovers the stuck ones
 //	booking   bookingd: bookings, and the reported status of their tickets
 //	send      for users: requests and cancels an email in their own transaction on monolithd's database
 //	delivery  each email's state in Postgres
-//	mail      templates, and the clients of SMTP, Resend and Twilio
+//	render    turns a template and its data into the bytes of an email or an SMS
+//	provider  the clients of SMTP, Resend and Twilio
 //	outbox    events that commit with a transaction, and their relay to Kafka
 //	platform  clients of Postgres, Kafka and RabbitMQ; HTTP, settings, logs and metrics
 //	contract  what the services exchange

@@ -20,7 +20,8 @@ import (
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/targets"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 // sandbox is the whole system for manual testing: real servers, bookingd, notifyd and
@@ -64,10 +65,10 @@ var sandboxDelays = []time.Duration{time.Second, 2 * time.Second, 4 * time.Secon
 
 // check rejects a configuration that would otherwise fail only after the infrastructure has started.
 func (c sandbox) check() error {
-	if _, err := mail.LoadTemplatesWithFallback(c.Templates, c.FallbackLocale); err != nil {
+	if _, err := render.LoadTemplatesWithFallback(c.Templates, c.FallbackLocale); err != nil {
 		return fmt.Errorf("templates: %w", err)
 	}
-	if _, _, err := mail.ParseFrom(c.From); c.From != "" && err != nil {
+	if _, _, err := render.ParseFrom(c.From); c.From != "" && err != nil {
 		return fmt.Errorf("sender %q: %w", c.From, err)
 	}
 	if err := (delivery.Config{RequestEvents: c.RequestEvents}).ValidateEvents(); err != nil {

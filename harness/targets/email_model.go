@@ -9,7 +9,7 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// This file says which email a request asks for. It must not use package mail or its templates: a
+// This file says which email a request asks for. It must not use package render or its templates: a
 // defect there would then be expected. Whoever changes the wording of an email changes it here too.
 
 // ticketTemplate is the name of the ticket's template.

@@ -13,7 +13,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/system/contract"
-	"mailproof/system/mail"
+	"mailproof/system/render"
 )
 
 type signer struct{}
@@ -21,9 +21,9 @@ type signer struct{}
 func (signer) Sign(string) string { return "of-key" }
 
 // requireModel compares the model with the renderer, which otherwise only a run with real servers does.
-func requireModel(t *testing.T, want evidence.Email, in mail.Rendering) {
+func requireModel(t *testing.T, want evidence.Email, in render.Rendering) {
 	t.Helper()
-	r, err := mail.NewRenderer(mail.RendererConfig{From: "tickets@example.test", Signer: signer{}})
+	r, err := render.NewRenderer(render.RendererConfig{From: "tickets@example.test", Signer: signer{}})
 	require.NoError(t, err)
 	in.DedupeKey = "key:1"
 	got, err := r.Content(in)
@@ -45,7 +45,7 @@ func TestModelOfTicketsAgreesWithTheRenderer(t *testing.T) {
 		booking := fmt.Sprint("b", i)
 		e := enteredFor(booking)
 		unseen = slices.DeleteFunc(unseen, func(text string) bool { return strings.TrimPrefix(e.name, booking+" ") == text })
-		requireModel(t, *ticket("tickets@example.test", true, booking, ""), mail.Rendering{
+		requireModel(t, *ticket("tickets@example.test", true, booking, ""), render.Rendering{
 			Template: contract.TemplateTicketConfirmed, BookingID: booking,
 			Data: contract.EventData{Name: e.name, Locale: e.locale, Event: e.event, Seats: e.seats, Amount: e.amount, Currency: e.currency},
 		})
@@ -71,7 +71,7 @@ func TestModelOfOffersAgreesWithTheRenderer(t *testing.T) {
 	for _, d := range all {
 		d.Headline, d.Text = strings.ReplaceAll(d.Headline, evidence.TheRecipient, "ann"), strings.ReplaceAll(d.Text, evidence.TheRecipient, "ann")
 		data := contract.CampaignData{Headline: d.Headline, Text: d.Text, Name: d.Name, Locale: d.Locale, Link: d.Link}
-		requireModel(t, offer(true, evidence.TheSignature, d), mail.Rendering{Template: contract.TemplateOffer, Campaign: data})
+		requireModel(t, offer(true, evidence.TheSignature, d), render.Rendering{Template: contract.TemplateOffer, Campaign: data})
 	}
 }
 

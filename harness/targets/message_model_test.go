@@ -15,35 +15,36 @@ import (
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
 	"mailproof/system/contract"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 // A search draws a language, a file and a transport together only now and then. A model that is wrong
 // for one of them fails a correct system by chance.
 func TestModelOfNotificationsAgreesWithWhatEachServerKeeps(t *testing.T) {
 	t.Parallel()
-	templates, err := mail.LoadTemplates("templates")
+	templates, err := render.LoadTemplates("templates")
 	require.NoError(t, err)
-	renderer, err := mail.NewRenderer(mail.RendererConfig{From: "tickets@example.test", Templates: templates})
+	renderer, err := render.NewRenderer(render.RendererConfig{From: "tickets@example.test", Templates: templates})
 	require.NoError(t, err)
 
 	server, err := smtp.Start(smtp.Options{})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, server.Close()) }()
-	overSMTP, err := mail.NewSMTPSender(mail.SMTPConfig{Addr: server.Addr(), Names: []string{"test"}})
+	overSMTP, err := provider.NewSMTPSender(provider.SMTPConfig{Addr: server.Addr(), Names: []string{"test"}})
 	require.NoError(t, err)
 	requireNotifications(t, &Pipeline{}, renderer.Render, overSMTP, server.Fake, server.Mail)
 
 	api, err := resendapi.Start(resendapi.Options{})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, api.Close()) }()
-	overHTTP, err := mail.NewResendSender(mail.ResendConfig{URL: api.URL, APIKey: "re_test", UserAgents: []string{"test"}})
+	overHTTP, err := provider.NewResendSender(provider.ResendConfig{URL: api.URL, APIKey: "re_test", UserAgents: []string{"test"}})
 	require.NoError(t, err)
 	requireNotifications(t, &Pipeline{cfg: PipelineConfig{ResendURL: api.URL}}, renderer.RenderResend, overHTTP, api.Fake, api.Mail)
 }
 
 func requireNotifications(
-	t *testing.T, p *Pipeline, render func(mail.Rendering) (mail.Message, error), sender mail.EmailSender, fake *base.Fake, kept func(int64) ([]byte, bool),
+	t *testing.T, p *Pipeline, render func(render.Rendering) (provider.Message, error), sender provider.EmailSender, fake *base.Fake, kept func(int64) ([]byte, bool),
 ) {
 	defer func() { require.NoError(t, sender.Close()) }()
 	for i := range 200 {
@@ -51,7 +52,7 @@ func requireNotifications(
 		name, code, locale := n.fields()
 		data, err := json.Marshal(map[string]string{"name": name, "code": code})
 		require.NoError(t, err)
-		in := mail.Rendering{Template: CodeTemplate, DedupeKey: n.DedupeKey(), To: n.To, Locale: locale, Fields: contract.Fields(data), Date: time.Now()}
+		in := render.Rendering{Template: CodeTemplate, DedupeKey: n.DedupeKey(), To: n.To, Locale: locale, Fields: contract.Fields(data), Date: time.Now()}
 		if file, content := n.file(); n.Attachment > 0 {
 			in.Attachments = []contract.Attachment{{Filename: file, ContentType: pdf, Content: content}}
 		}

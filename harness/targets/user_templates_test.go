@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
-	"mailproof/system/mail"
+	"mailproof/system/render"
 )
 
 func folderOf(t *testing.T, files map[string]string) string {
@@ -39,7 +39,7 @@ func TestTheUsersTemplatesLieBesideThoseOfTheHarness(t *testing.T) {
 		require.FileExists(t, filepath.Join(cfg.templateDir(), file))
 	}
 	require.NoFileExists(t, filepath.Join(cfg.templateDir(), "secrets.env"))
-	_, err = mail.LoadTemplates(cfg.templateDir())
+	_, err = render.LoadTemplates(cfg.templateDir())
 	require.NoError(t, err)
 
 	_, err = ReadUserTemplates(folderOf(t, map[string]string{"notes.md": ""}))
@@ -64,7 +64,7 @@ func TestTheUsersLayoutComesWithItsImages(t *testing.T) {
 	cfg := PipelineConfig{LogDir: t.TempDir(), UserTemplates: own}
 	require.NoError(t, cfg.writeTemplates())
 	require.NoFileExists(t, filepath.Join(cfg.templateDir(), "unused.gif"))
-	_, err = mail.LoadTemplates(cfg.templateDir())
+	_, err = render.LoadTemplates(cfg.templateDir())
 	require.NoError(t, err)
 }
 

@@ -18,32 +18,32 @@ import (
 	"mailproof/fakes/script"
 	"mailproof/fakes/smtp"
 	"mailproof/harness/evidence"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 type transport struct {
 	name, to, body string
-	start          func(*testing.T) (*base.Fake, mail.EmailSender, error)
+	start          func(*testing.T) (*base.Fake, provider.EmailSender, error)
 	codes          []int
 }
 
 var httpCodes = []int{200, 202, 400, 408, 409, 429, 500, 502, 503, 504}
 
 var transports = []transport{
-	{"smtp", "ann@shop.test", "Subject: hi\r\n\r\nhi\r\n", func(t *testing.T) (*base.Fake, mail.EmailSender, error) {
+	{"smtp", "ann@shop.test", "Subject: hi\r\n\r\nhi\r\n", func(t *testing.T) (*base.Fake, provider.EmailSender, error) {
 		server := smtp.New(t)
-		sender, err := mail.NewSMTPSender(mail.SMTPConfig{Addr: server.Addr(), Names: []string{"worker"}})
+		sender, err := provider.NewSMTPSender(provider.SMTPConfig{Addr: server.Addr(), Names: []string{"worker"}})
 		return server.Fake, sender, err
 	}, []int{250, 421, 451, 554}},
-	{"resend", "ann@shop.test", `{"from":"shop@shop.test","to":["ann@shop.test"],"subject":"hi","text":"hi"}`, func(t *testing.T) (*base.Fake, mail.EmailSender, error) {
+	{"resend", "ann@shop.test", `{"from":"shop@shop.test","to":["ann@shop.test"],"subject":"hi","text":"hi"}`, func(t *testing.T) (*base.Fake, provider.EmailSender, error) {
 		server := resendapi.NewServer(t)
-		sender, err := mail.NewResendSender(mail.ResendConfig{URL: server.URL, APIKey: "re_test", UserAgents: []string{"worker"}})
+		sender, err := provider.NewResendSender(provider.ResendConfig{URL: server.URL, APIKey: "re_test", UserAgents: []string{"worker"}})
 		return server.Fake, sender, err
 	}, httpCodes},
-	{evidence.TransportSMS, "+4915112345678", "hi", func(t *testing.T) (*base.Fake, mail.EmailSender, error) {
+	{evidence.TransportSMS, "+4915112345678", "hi", func(t *testing.T) (*base.Fake, provider.EmailSender, error) {
 		server := providers.NewTwilio(t)
-		settings := mail.TwilioSettings{TwilioURL: server.URL, TwilioAccountSID: "AC1", TwilioAuthToken: "token", TwilioFrom: "+15005550006"}
-		sender, err := mail.NewTwilioSender(settings, []string{"worker"}, time.Minute)
+		settings := provider.TwilioSettings{TwilioURL: server.URL, TwilioAccountSID: "AC1", TwilioAuthToken: "token", TwilioFrom: "+15005550006"}
+		sender, err := provider.NewTwilioSender(settings, []string{"worker"}, time.Minute)
 		return server.Fake, sender, err
 	}, httpCodes},
 }
@@ -102,7 +102,7 @@ func TestTheCheckSeesACauseExactlyWhenTheSenderCannotKnow(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				ended := fake.Subscribe(ctx)
-				_, err = sender.Send(ctx, mail.Message{From: "shop@shop.test", To: tr.to, IdempotencyKey: "k", Bytes: []byte(tr.body)}, nil)
+				_, err = sender.Send(ctx, provider.Message{From: "shop@shop.test", To: tr.to, IdempotencyKey: "k", Bytes: []byte(tr.body)}, nil)
 				require.NoError(t, sender.Close())
 				row := <-ended
 				require.True(t, row.Stored)
@@ -110,7 +110,7 @@ func TestTheCheckSeesACauseExactlyWhenTheSenderCannotKnow(t *testing.T) {
 				cause := inconclusiveReply(&evidence.Attempt{
 					Transport: row.Transport, Reply: row.Reply, ReplyWritten: row.ReplyWritten, PeerGone: row.PeerGone, Fault: row.Fault,
 				})
-				_, unknown := errors.AsType[*mail.AmbiguousError](err)
+				_, unknown := errors.AsType[*provider.AmbiguousError](err)
 				require.Equal(t, unknown, cause != "", "the sender returned %v; the check's cause is %q", err, cause)
 			})
 		}

@@ -1,6 +1,6 @@
 // Package delivery stores the state of each email: one row, and one SQL statement
 // per transition. It sends nothing: workers (system/dispatch/worker) do, through
-// system/mail. The row is the source of truth; a message or the sweeper only says which
+// system/provider. The row is the source of truth; a message or the sweeper only says which
 // row to read.
 //
 // # The table

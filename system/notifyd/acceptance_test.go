@@ -16,9 +16,9 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/platform/metrics"
+	"mailproof/system/provider"
 	"mailproof/system/wiring"
 )
 
@@ -80,7 +80,7 @@ func TestResendsAcceptanceSettlesOnlyAnUnresolvedAttempt(t *testing.T) {
 			date = date.Add(-time.Minute)
 		}
 		body := fmt.Sprintf(`{"type":%q,"created_at":%q,"data":{"email_id":"e%d","to":["ann@example.test"],"tags":{%q:%q}}}`,
-			c.event, date.Format(time.RFC3339Nano), i, mail.ResendTagKey, mail.ResendTag(key))
+			c.event, date.Format(time.RFC3339Nano), i, provider.ResendTagKey, provider.ResendTag(key))
 		response := httptest.NewRecorder()
 		handler.ServeHTTP(response, signed(ctx, "/webhooks/resend", body, secret))
 		row, err := store.ByKey(ctx, key)

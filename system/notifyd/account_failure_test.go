@@ -13,7 +13,7 @@ import (
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/dispatch/budget"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // resendAccount is a service that takes Resend's webhooks.
@@ -49,7 +49,7 @@ func (s resendAccount) reportFailure(key, reason string) {
 	handler, err := s.resendWebhooks()
 	require.NoError(s.t, err)
 	body := fmt.Sprintf(`{"type":"email.failed","data":{"email_id":%q,"failed":{"reason":%q},"tags":{%q:%q}}}`,
-		"id of "+key, reason, mail.ResendTagKey, mail.ResendTag(key))
+		"id of "+key, reason, provider.ResendTagKey, provider.ResendTag(key))
 	reply := httptest.NewRecorder()
 	handler.ServeHTTP(reply, signed(s.ctx, "/webhooks/resend", body, []byte(webhookSecret)))
 	require.Equal(s.t, http.StatusOK, reply.Code)

@@ -22,7 +22,7 @@ import (
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/intake/bridge"
 	"mailproof/system/intake/request"
-	"mailproof/system/mail"
+	"mailproof/system/render"
 	"mailproof/system/watch/outage"
 )
 
@@ -48,7 +48,7 @@ func newBridged(t *testing.T) bridged {
 	folder := t.TempDir()
 	text := `{{define "subject"}}Code{{end}}{{define "body"}}{{.code}}{{end}}`
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "code.en.txt"), []byte(text), 0o600))
-	templates, err := mail.LoadTemplates(folder)
+	templates, err := render.LoadTemplates(folder)
 	require.NoError(t, err)
 
 	s.pool = pool

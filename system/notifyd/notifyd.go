@@ -30,7 +30,6 @@ import (
 	"mailproof/system/intake/bridge"
 	"mailproof/system/intake/campaign"
 	"mailproof/system/intake/request"
-	"mailproof/system/mail"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/notifyd/lanes"
 	"mailproof/system/ops/admin"
@@ -47,6 +46,7 @@ import (
 	"mailproof/system/platform/observe"
 	"mailproof/system/platform/pgsession"
 	"mailproof/system/platform/retry"
+	"mailproof/system/render"
 	"mailproof/system/watch/outage"
 	"mailproof/system/wiring"
 	"mailproof/system/wiring/migrations"
@@ -164,8 +164,8 @@ type service struct {
 	started            atomic.Bool // see startHealth
 	smsOrigins         []smsOrigin
 	memory             *worker.MemoryLimit
-	templates          *mail.Templates
-	renderer           *mail.Renderer // nil in a command, which has no lanes
+	templates          *render.Templates
+	renderer           *render.Renderer // nil in a command, which has no lanes
 	links              *unsubscribe.Links
 	bounces            *bounce.Service
 }

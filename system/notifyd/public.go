@@ -10,12 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/system/mail"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/ops/admin"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/outcome/unsubscribe"
 	"mailproof/system/platform/httpserver"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 // webhooks listens at the only address that the internet must reach: for the providers' webhooks,
@@ -49,7 +50,7 @@ func (s *service) resendWebhooks() (http.Handler, error) {
 		return nil, nil
 	}
 	h, err := resendhook.New(resendhook.Config{
-		Secret: s.cfg.ResendWebhookSecret, Store: s.marketingStore, Reports: resendhook.Reports{DB: s.marketingPool}, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
+		Secret: s.cfg.ResendWebhookSecret, Store: s.marketingStore, Reports: resendhook.Reports{DB: s.marketingPool}, Tag: provider.ResendTagKey, KeyOf: provider.ResendTagged,
 		Suppressions: s.marketingStore, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout, Retention: s.cfg.Retention,
 		AccountFailed: s.accountFailed,
 	})
@@ -61,7 +62,7 @@ func (s *service) resendWebhooks() (http.Handler, error) {
 
 // withUnsubscribe compares the paths itself, because that of the setting need not be a valid pattern.
 func (s *service) withUnsubscribe(l *httpserver.Server, others http.Handler) http.Handler {
-	name, from, _ := mail.ParseFrom(s.cfg.MailFrom) // config.Load has checked it
+	name, from, _ := render.ParseFrom(s.cfg.MailFrom) // config.Load has checked it
 	_, domain, _ := strings.Cut(from, "@")
 	links := unsubscribe.Handler{
 		Links: s.links, Store: s.store, Sender: cmp.Or(name, domain), Timeout: s.cfg.StatementTimeout, Log: s.log, Count: s.metrics.Unsubscribe,

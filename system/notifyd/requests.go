@@ -8,8 +8,8 @@ import (
 	"mailproof/system/dispatch/worker"
 	"mailproof/system/intake/bridge"
 	"mailproof/system/intake/request"
-	"mailproof/system/mail"
 	"mailproof/system/notifyd/lanes"
+	"mailproof/system/provider"
 )
 
 // requestLanes are the lanes beside those of tickets and marketing. They share the tickets' connections
@@ -51,7 +51,7 @@ func (s *service) addRequestLanes(like laneSpec) error {
 }
 
 // senderOf makes the sender of a lane, and returns the account whose budget it uses.
-func (s *service) senderOf(t contract.MailType, connections int) (mail.EmailSender, *worker.Account, error) {
+func (s *service) senderOf(t contract.MailType, connections int) (provider.EmailSender, *worker.Account, error) {
 	if t.Channel() == contract.SMS {
 		return s.smsSender(t, connections)
 	}

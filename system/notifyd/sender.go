@@ -11,9 +11,10 @@ import (
 	"mailproof/system/delivery/suppressions"
 	"mailproof/system/dispatch/failover"
 	"mailproof/system/dispatch/worker"
-	"mailproof/system/mail"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/outcome/resendhook"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 // connectionNames gives each attempt in progress a name of its own, so that the mail server's
@@ -27,7 +28,7 @@ func connectionNames(cfg config.Config, lane string, connections int) []string {
 }
 
 // newSender makes the sender of one lane of emails.
-func newSender(cfg config.Config, t contract.MailType, connections int) (mail.EmailSender, error) {
+func newSender(cfg config.Config, t contract.MailType, connections int) (provider.EmailSender, error) {
 	return cfg.Sender(connectionNames(cfg, t.Lane(), connections))
 }
 
@@ -60,8 +61,8 @@ func CheckLogins(ctx context.Context, out io.Writer, cfg config.Config) error {
 	return cfg.CheckLogins(ctx, out, cfg.MarketingLogin())
 }
 
-func newRenderer(cfg config.Config, templates *mail.Templates, links mail.LinkSigner, log *slog.Logger) (*mail.Renderer, error) {
-	return mail.NewRenderer(mail.RendererConfig{From: cfg.MailFrom, UnsubscribeURL: cfg.UnsubscribeURL, Signer: links, Templates: templates, Log: log})
+func newRenderer(cfg config.Config, templates *render.Templates, links render.LinkSigner, log *slog.Logger) (*render.Renderer, error) {
+	return render.NewRenderer(render.RendererConfig{From: cfg.MailFrom, UnsubscribeURL: cfg.UnsubscribeURL, Signer: links, Templates: templates, Log: log})
 }
 
 // Check returns what [Run] would refuse in a configuration that [config.Load] accepted: the

@@ -14,14 +14,14 @@ import (
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/sms"
 	"mailproof/system/dispatch/worker"
-	"mailproof/system/mail"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/outcome/resendhook"
+	"mailproof/system/provider"
 )
 
 // smsOrigin is one sender of SMS. Twilio has a queue and a rate for each.
 type smsOrigin struct {
-	settings mail.TwilioSettings
+	settings provider.TwilioSettings
 	budget   *budget.Budget
 	account  *worker.Account
 }
@@ -51,9 +51,9 @@ func (s *service) smsOriginOf(t contract.MailType) smsOrigin {
 }
 
 // smsSender makes the sender of one lane of SMS.
-func (s *service) smsSender(t contract.MailType, connections int) (mail.EmailSender, *worker.Account, error) {
+func (s *service) smsSender(t contract.MailType, connections int) (provider.EmailSender, *worker.Account, error) {
 	o := s.smsOriginOf(t)
-	sender, err := mail.NewTwilioSender(o.settings, connectionNames(s.cfg, t.Lane(), connections), s.cfg.SendDeadline)
+	sender, err := provider.NewTwilioSender(o.settings, connectionNames(s.cfg, t.Lane(), connections), s.cfg.SendDeadline)
 	return sender, o.account, err
 }
 
@@ -126,7 +126,7 @@ func (s *service) newSMSReconciler() (r *reconciler.Reconciler, done func()) {
 // twilioCallbacks answers POST /webhooks/twilio.
 func (s *service) twilioCallbacks() http.Handler {
 	return resendhook.Twilio{
-		AuthToken: s.cfg.TwilioAuthToken, URL: s.cfg.TwilioCallbackURL, KeyOf: mail.TwilioCallbackKey, OnFinal: s.smsEnded,
+		AuthToken: s.cfg.TwilioAuthToken, URL: s.cfg.TwilioCallbackURL, KeyOf: provider.TwilioCallbackKey, OnFinal: s.smsEnded,
 		Store: s.store, Reports: resendhook.Reports{DB: s.pool}, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout,
 	}
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/outcome/bounce"
 	"mailproof/system/platform/metrics"
+	"mailproof/system/provider"
 	"mailproof/system/wiring"
 )
 
@@ -50,7 +50,7 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx) }()
 
-	body := `{"type":"email.delivered","data":{"email_id":"1","tags":{"` + mail.ResendTagKey + `":"` + mail.ResendTag("marketing:1") + `"}}}`
+	body := `{"type":"email.delivered","data":{"email_id":"1","tags":{"` + provider.ResendTagKey + `":"` + provider.ResendTag("marketing:1") + `"}}}`
 	refused := make(chan bool, hooks)
 	for range hooks {
 		go func() {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // This file says which emails are owed, to whom and under which key. It follows the requirements, and must not call the
@@ -46,7 +46,7 @@ func (w *world) recordWithKey(booking, key string) *record {
 }
 
 // checkMessage compares what the mail server gets with what is owed for the claimed row.
-func (w *world) checkMessage(r *record, m mail.Message) {
+func (w *world) checkMessage(r *record, m provider.Message) {
 	switch {
 	case !w.isAskedFor(r.who, r.key):
 		w.violation("wrong: nobody has asked for %s", r.key)

@@ -24,13 +24,13 @@ import (
 	"mailproof/system/dispatch/sweeper"
 	"mailproof/system/dispatch/worker"
 	"mailproof/system/intake/bridge"
-	"mailproof/system/mail"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/notifyd/lanes"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/kafka"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/retry"
+	"mailproof/system/provider"
 )
 
 // As in package config.
@@ -327,35 +327,35 @@ func (p *process) RaiseNew(ctx context.Context, all ...alerts.Alert) (fresh int,
 	return fresh, err
 }
 
-// Close implements [mail.EmailSender].
+// Close implements [provider.EmailSender].
 func (*process) Close() error { return nil }
 
-// Send implements [mail.EmailSender]: the mail server, and what package mail says about it.
-func (p *process) Send(ctx context.Context, m mail.Message, beforeCommit func() error) (string, error) {
+// Send implements [provider.EmailSender]: the mail server, and what package provider says about it.
+func (p *process) Send(ctx context.Context, m provider.Message, beforeCommit func() error) (string, error) {
 	began, a := time.Now(), p.slot[slotOf(ctx)].attempt
-	failure := func(stage mail.Stage, code int, err error) error {
-		f := mail.Failure{Stage: stage, Code: code, Err: err}
+	failure := func(stage provider.Stage, code int, err error) error {
+		f := provider.Failure{Stage: stage, Code: code, Err: err}
 		switch {
 		case err.Error() == string(rejected):
 			f.Code = 550
 			a.email.rejected = true
-			return &mail.PermanentError{Failure: f}
+			return &provider.PermanentError{Failure: f}
 		case err.Error() == string(notAllowed):
 			f.Code = 535
-			return &mail.SenderRejectedError{Failure: f}
-		case code == 0 && stage == mail.StageConnect:
+			return &provider.SenderRejectedError{Failure: f}
+		case code == 0 && stage == provider.StageConnect:
 			f.Unavailable, f.Free = true, true
 		}
-		return &mail.TransientError{Failure: f}
+		return &provider.TransientError{Failure: f}
 	}
 	if err := p.step(ctx, "connect", func() {}); err != nil {
-		return "", failure(mail.StageConnect, 0, err)
+		return "", failure(provider.StageConnect, 0, err)
 	}
 	if time.Since(began) >= sendDeadline {
-		return "", failure(mail.StageRcpt, 0, context.DeadlineExceeded)
+		return "", failure(provider.StageRcpt, 0, context.DeadlineExceeded)
 	}
 	if err := beforeCommit(); err != nil {
-		return "", failure(mail.StageDot, 0, err)
+		return "", failure(provider.StageDot, 0, err)
 	}
 	err := p.step(ctx, "dot", func() {
 		p.w.checkMessage(a.email, m)
@@ -365,7 +365,7 @@ func (p *process) Send(ctx context.Context, m mail.Message, beforeCommit func() 
 	case err == nil:
 		return "250", nil
 	case a.stored:
-		return "", &mail.AmbiguousError{Failure: mail.Failure{Stage: mail.StageDot, Err: err}}
+		return "", &provider.AmbiguousError{Failure: provider.Failure{Stage: provider.StageDot, Err: err}}
 	}
-	return "", failure(mail.StageDot, 451, err)
+	return "", failure(provider.StageDot, 451, err)
 }

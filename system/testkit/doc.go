@@ -4,7 +4,7 @@
 //	roundtrips   counts how often a pool waits for Postgres
 //	postfixtest  maintains a real Postfix while notifyd or monolithd sends to it: "make postfix-maintenance"
 //
-// A helper for one folder stays in that folder, as mail/mailtest and delivery/rowmodel do.
+// A helper for one folder stays in that folder, as provider/providertest and delivery/rowmodel do.
 //
 // Terms (docs/glossary.md): ticket.
 package testkit

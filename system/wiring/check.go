@@ -11,11 +11,11 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/dispatch/failover"
-	"mailproof/system/mail"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/platform/httpserver/sendtoken"
 	"mailproof/system/platform/pgsession"
 	"mailproof/system/platform/secreturl"
+	"mailproof/system/render"
 )
 
 const (
@@ -145,7 +145,7 @@ func parseURL(text string, schemes ...string) (*url.URL, bool) {
 }
 
 func (s Settings) checkAccounts(bad report) {
-	if _, _, err := mail.ParseFrom(s.MailFrom); s.MailFrom != "" && err != nil {
+	if _, _, err := render.ParseFrom(s.MailFrom); s.MailFrom != "" && err != nil {
 		bad("MAIL_FROM: is %q: %w", s.MailFrom, err)
 	}
 	if !slices.Contains([]string{"", "off", "starttls", "implicit"}, s.SMTPTLS) {

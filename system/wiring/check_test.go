@@ -109,10 +109,10 @@ func TestOnlyTheRunningServiceNeedsASenderEncryptionAndAToken(t *testing.T) {
 				require.Error(t, err, prefix)
 				require.Regexp(t, prefix+want, err.Error())
 			}
-			notifyd, err := config.LoadForCommand()
+			cfg, err := config.LoadForCommand()
 			require.NoError(t, err)
 			log := slog.New(slog.DiscardHandler)
-			require.NoError(t, notifyd.AskOffline(t.Context(), notifyd, log, func(context.Context, notifyd.Offline) error { return nil }))
+			require.NoError(t, notifyd.AskOffline(t.Context(), cfg, log, func(context.Context, notifyd.Offline) error { return nil }))
 			_, err = monolith.LoadForCommand()
 			require.NoError(t, err)
 		})

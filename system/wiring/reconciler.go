@@ -11,11 +11,11 @@ import (
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/suppressions"
 	"mailproof/system/dispatch/dlq"
-	"mailproof/system/mail"
 	"mailproof/system/ops/trace"
 	"mailproof/system/outcome/feedback"
 	"mailproof/system/outcome/reconciler"
 	"mailproof/system/outcome/resendhook"
+	"mailproof/system/provider"
 )
 
 // readsList reports whether the provider's log is Resend's list of emails.
@@ -40,7 +40,7 @@ func (p Process) providerLog() (log reconciler.Log, done func(), err error) {
 	case p.readsList():
 		l := reconciler.NewResendList(reconciler.ResendListConfig{
 			URL: p.ResendURL, APIKey: p.ResendAPIKey, UserAgent: p.processName() + ".reconciler",
-			Tag: mail.ResendTagKey, ValueOf: mail.ResendTag, Wrap: p.Budget.Lookups,
+			Tag: provider.ResendTagKey, ValueOf: provider.ResendTag, Wrap: p.Budget.Lookups,
 		})
 		return l, l.Close, nil
 	}

@@ -16,8 +16,9 @@ import (
 	"mailproof/system/dispatch/failover"
 	"mailproof/system/dispatch/worker"
 	"mailproof/system/intake/request"
-	"mailproof/system/mail"
 	"mailproof/system/outcome/bounce"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 // defaultKeyLifetime is for a Config that was not read from the environment.
@@ -32,9 +33,9 @@ func (s Settings) DefaultPolicy() delivery.Policy {
 }
 
 // Sender makes a sender for the primary account, with one connection for each name.
-func (s Settings) Sender(names []string) (mail.EmailSender, error) {
+func (s Settings) Sender(names []string) (provider.EmailSender, error) {
 	if s.OverResend() {
-		return mail.NewResendSender(mail.ResendConfig{URL: s.ResendURL, APIKey: s.ResendAPIKey, UserAgents: names, SendTimeout: s.SendDeadline})
+		return provider.NewResendSender(provider.ResendConfig{URL: s.ResendURL, APIKey: s.ResendAPIKey, UserAgents: names, SendTimeout: s.SendDeadline})
 	}
 	return s.primary().Sender(names, s.SendDeadline, s.DotTimeout)
 }
@@ -46,7 +47,7 @@ func (s Settings) primary() failover.Login {
 func (s Settings) backup() failover.Login {
 	return failover.Login{
 		Name: failover.Backup, Addr: s.BackupSMTPAddr, User: s.BackupSMTPUser, Password: s.BackupSMTPPassword, TLS: s.BackupSMTPTLS,
-		Settings: mail.SMTPSettings{SMTPHelo: s.SMTPHelo}, Limits: budget.Limits{Rate: s.BackupSMTPRate}, ProbeRecipient: s.BackupProbeRecipient,
+		Settings: provider.SMTPSettings{SMTPHelo: s.SMTPHelo}, Limits: budget.Limits{Rate: s.BackupSMTPRate}, ProbeRecipient: s.BackupProbeRecipient,
 	}
 }
 
@@ -55,7 +56,7 @@ func (s Settings) logins(further []failover.Login) []failover.Login {
 }
 
 func (s Settings) envelopeFrom() string {
-	_, from, _ := mail.ParseFrom(s.MailFrom) // Problems has checked it
+	_, from, _ := render.ParseFrom(s.MailFrom) // Problems has checked it
 	return s.EnvelopeSender(from)
 }
 
@@ -65,8 +66,8 @@ func (s Settings) CheckLogins(ctx context.Context, out io.Writer, further ...fai
 }
 
 // LoadTemplates reads the built-in templates and the operator's own.
-func (s Settings) LoadTemplates() (*mail.Templates, error) {
-	templates, err := mail.LoadTemplatesWithFallback(s.Templates, s.FallbackLocale)
+func (s Settings) LoadTemplates() (*render.Templates, error) {
+	templates, err := render.LoadTemplatesWithFallback(s.Templates, s.FallbackLocale)
 	if err != nil {
 		return nil, fmt.Errorf("%sTEMPLATES: %w", s.prefix(), err)
 	}
@@ -74,7 +75,7 @@ func (s Settings) LoadTemplates() (*mail.Templates, error) {
 }
 
 // Render returns the function that makes an email's bytes from its row.
-func (s Settings) Render(r *mail.Renderer, requests *request.Service, bounces *bounce.Service) func(delivery.Row) ([]byte, error) {
+func (s Settings) Render(r *render.Renderer, requests *request.Service, bounces *bounce.Service) func(delivery.Row) ([]byte, error) {
 	if s.OverResend() {
 		return worker.Renderer(requests.Checking(r.RenderResend))
 	}
@@ -86,7 +87,7 @@ func (s Settings) MessageIDs(ctx context.Context, bounces *bounce.Service, rows 
 	if s.OverResend() {
 		return make([]string, len(rows)), nil
 	}
-	_, from, _ := mail.ParseFrom(s.MailFrom) // Problems has checked it; a command may have none
+	_, from, _ := render.ParseFrom(s.MailFrom) // Problems has checked it; a command may have none
 	return bounces.MessageIDs(ctx, rows, from[strings.LastIndexByte(from, '@')+1:])
 }
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/system/mail"
 	"mailproof/system/outcome/bounce"
 	"mailproof/system/platform/httpserver"
+	"mailproof/system/provider"
 )
 
 // The programs.
@@ -53,7 +53,7 @@ type Settings struct {
 	SMTPUser     string `env:"SMTP_USER" doc:"user for AUTH; empty means none"`
 	SMTPPassword string `env:"SMTP_PASSWORD" secret:"all" doc:"password for AUTH"`
 	SMTPTLS      string `env:"SMTP_TLS" doc:"starttls, which refuses a server that does not offer it; implicit, for port 465; or off; must be set unless the address is loopback, where empty means off"`
-	mail.SMTPSettings
+	provider.SMTPSettings
 	bounce.Settings
 
 	ProviderRate float64 `env:"PROVIDER_RATE" envDefault:"0" zero:"allowed" notifyd.doc:"requests per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies" monolithd.doc:"emails per second that the provider allows the account, for all processes together; 0: it is found from the provider's replies"`

@@ -13,11 +13,11 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/intake/campaign"
-	"mailproof/system/mail"
+	"mailproof/system/render"
 )
 
 // dryRun answers as notifyd does over HTTP.
-func dryRun(t *testing.T, templates *mail.Templates, l list) answer {
+func dryRun(t *testing.T, templates *render.Templates, l list) answer {
 	q := l.query.Get
 	r := campaign.Request{
 		ID: "spring", Template: q("template"), Lines: bytes.NewReader(l.body), Encoding: q("encoding"), AddressColumn: q("address_column"), Report: &campaign.Report{},
@@ -34,8 +34,8 @@ func dryRun(t *testing.T, templates *mail.Templates, l list) answer {
 	return answer{done: true, status: http.StatusOK, text: string(said)}
 }
 
-func templates(t *testing.T) *mail.Templates {
-	all, err := mail.LoadTemplates("../../targets/templates")
+func templates(t *testing.T) *render.Templates {
+	all, err := render.LoadTemplates("../../targets/templates")
 	require.NoError(t, err)
 	return all
 }

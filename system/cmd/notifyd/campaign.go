@@ -12,10 +12,10 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/intake/campaign"
-	"mailproof/system/mail"
 	"mailproof/system/notifyd"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/outcome/unsubscribe"
+	"mailproof/system/render"
 	"mailproof/system/wiring"
 )
 
@@ -105,7 +105,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 		}{receipt, req.Report}))
 	}
 	if req.DryRun {
-		templates, err := mail.LoadTemplatesWithFallback(os.Getenv(config.Prefix+"TEMPLATES"), os.Getenv(config.Prefix+"FALLBACK_LOCALE"))
+		templates, err := render.LoadTemplatesWithFallback(os.Getenv(config.Prefix+"TEMPLATES"), os.Getenv(config.Prefix+"FALLBACK_LOCALE"))
 		if err != nil {
 			return fmt.Errorf(config.Prefix+"TEMPLATES: %w", err)
 		}

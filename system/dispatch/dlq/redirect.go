@@ -9,7 +9,7 @@ import (
 	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/retention"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // correctedNote ends the reason in the audit. It names no address, because the audit outlives the copy's row.
@@ -36,9 +36,9 @@ func (o Operator) copyTo(ctx context.Context, tx pgx.Tx, r Request) (delivery.Ro
 
 func parseRecipient(channel contract.Channel, typed string) (string, error) {
 	if channel == contract.SMS {
-		return mail.ParseNumber(typed)
+		return provider.ParseNumber(typed)
 	}
-	return mail.ParseAddress(address.Trim(typed))
+	return provider.ParseAddress(address.Trim(typed))
 }
 
 func discardDead(ctx context.Context, tx pgx.Tx, store *delivery.Store, r Request) error {

@@ -14,8 +14,8 @@ import (
 	"unicode/utf8"
 
 	"mailproof/system/dispatch/budget"
-	"mailproof/system/mail"
 	"mailproof/system/platform/httpserver"
+	"mailproof/system/provider"
 )
 
 // The providers, as in column notifications.provider.
@@ -33,19 +33,19 @@ type Login struct {
 	Name                      string
 	Addr, User, Password, TLS string
 	Limits                    budget.Limits
-	Settings                  mail.SMTPSettings
+	Settings                  provider.SMTPSettings
 	ProbeRecipient            string // empty: the sender
 }
 
 // Sender makes a sender with one connection for each name. A zero timeout is the default. A slow greeting or
 // command may use all of send.
-func (l Login) Sender(names []string, send, dot time.Duration) (*mail.SMTPSender, error) {
+func (l Login) Sender(names []string, send, dot time.Duration) (*provider.SMTPSender, error) {
 	ehloNames := make([]string, len(names))
 	for i, name := range names {
 		ehloNames[i] = ehloName(name)
 	}
 	mode := cmp.Or(l.TLS, l.fittingTLS())
-	return mail.NewSMTPSender(l.Settings.ApplyTo(mail.SMTPConfig{
+	return provider.NewSMTPSender(l.Settings.ApplyTo(provider.SMTPConfig{
 		Addr: l.Addr, Names: ehloNames, StartTLS: mode == "starttls", TLS: mode == "implicit",
 		Username: l.User, Password: l.Password, SendTimeout: send, DotTimeout: dot, Pipelining: true,
 		CommandTimeout: send, ProbeRecipient: l.ProbeRecipient,
@@ -107,7 +107,7 @@ func (l Login) checkProbeRecipient() error {
 	if utf8.RuneCountInString(name) < len(name) {
 		return errors.New("must be ASCII before the @, because a server without SMTPUTF8 would fail every probe")
 	}
-	_, err := mail.ParseAddress(l.ProbeRecipient)
+	_, err := provider.ParseAddress(l.ProbeRecipient)
 	return err
 }
 
@@ -127,12 +127,12 @@ func CheckLogins(ctx context.Context, out io.Writer, from string, logins ...Logi
 		if err == nil {
 			err = sender.Probe(ctx, from)
 		}
-		if f, _ := mail.FailureOf(err); f.Stage == mail.StageRcpt && l.ProbeRecipient != "" {
+		if f, _ := provider.FailureOf(err); f.Stage == provider.StageRcpt && l.ProbeRecipient != "" {
 			err = fmt.Errorf("%s_PROBE_RECIPIENT: %w", strings.ToUpper(l.Name), err)
 		}
 		result := "login accepted"
 		_, wrongTLS := errors.AsType[tls.RecordHeaderError](err)
-		_, temporary := errors.AsType[*mail.TransientError](err)
+		_, temporary := errors.AsType[*provider.TransientError](err)
 		switch {
 		case isDeferral(err):
 			result = "WARNING: it accepts the login, but defers the probe's recipient, and may defer customers too: " + err.Error()

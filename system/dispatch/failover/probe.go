@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"mailproof/system/mail"
 	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/retry"
+	"mailproof/system/provider"
 )
 
 // An idle backup is probed every idleEvery, and every rejectedEvery after a rejected login, because repeated
@@ -28,20 +28,20 @@ func (r *Router) probeBackup(ctx context.Context) {
 func (r *Router) probe(ctx context.Context) time.Duration {
 	began := time.Now()
 	err := r.cfg.Probe(ctx)
-	f, _ := mail.FailureOf(err)
+	f, _ := provider.FailureOf(err)
 	if f.Unavailable && retry.Sleep(ctx, againAfter.After(1)) == nil {
 		err = r.cfg.Probe(ctx)
-		f, _ = mail.FailureOf(err)
+		f, _ = provider.FailureOf(err)
 	}
 	// A throttle proves nothing: attempts that hang may hold all connections.
-	if ctx.Err() != nil || (f.About == mail.AboutRate && f.Stage != mail.StageRcpt) {
+	if ctx.Err() != nil || (f.About == provider.AboutRate && f.Stage != provider.StageRcpt) {
 		return idleEvery
 	}
 	if err != nil {
 		r.cfg.Log.Warn("probe of the provider failed", "provider", Backup, "error", err)
 	}
 	r.noteProbe(began, err)
-	if _, rejected := errors.AsType[*mail.SenderRejectedError](err); rejected && f.Stage != mail.StageRcpt {
+	if _, rejected := errors.AsType[*provider.SenderRejectedError](err); rejected && f.Stage != provider.StageRcpt {
 		return rejectedEvery
 	}
 	return failpoint.Value("failover.probe-interval", idleEvery)
@@ -63,6 +63,6 @@ func (r *Router) noteProbe(began time.Time, err error) {
 
 // isDeferral reports that a probe has logged in, and then got a temporary error or no reply for its recipient.
 func isDeferral(err error) bool {
-	temporary, ok := errors.AsType[*mail.TransientError](err)
-	return ok && temporary.Stage == mail.StageRcpt
+	temporary, ok := errors.AsType[*provider.TransientError](err)
+	return ok && temporary.Stage == provider.StageRcpt
 }

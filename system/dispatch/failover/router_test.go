@@ -12,14 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery/alerts"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 var (
 	errRefused     = errors.New("connection refused")
-	errWrongLogin  = &mail.SenderRejectedError{Failure: mail.Failure{Stage: mail.StageAuth, Code: 535, Err: errors.New("wrong password")}}
-	errRelayDenied = &mail.SenderRejectedError{Failure: mail.Failure{Stage: mail.StageRcpt, Code: 554, Err: errors.New("relay access denied")}}
-	errDown        = &mail.TransientError{Failure: mail.Failure{Stage: mail.StageConnect, Unavailable: true, Err: errRefused}}
+	errWrongLogin  = &provider.SenderRejectedError{Failure: provider.Failure{Stage: provider.StageAuth, Code: 535, Err: errors.New("wrong password")}}
+	errRelayDenied = &provider.SenderRejectedError{Failure: provider.Failure{Stage: provider.StageRcpt, Code: 554, Err: errors.New("relay access denied")}}
+	errDown        = &provider.TransientError{Failure: provider.Failure{Stage: provider.StageConnect, Unavailable: true, Err: errRefused}}
 )
 
 // surroundings are the providers, the database and the metrics of one router.
@@ -169,8 +169,8 @@ func TestAnIdleBackupIsProbed(t *testing.T) {
 }
 
 func TestADeferredProbeFailsTheBackupOnlyIfItLasts(t *testing.T) {
-	for _, about := range []mail.About{mail.AboutEmail, mail.AboutRate} {
-		deferral := &mail.TransientError{Failure: mail.Failure{Stage: mail.StageRcpt, Code: 451, About: about, Err: errors.New("later")}}
+	for _, about := range []provider.About{provider.AboutEmail, provider.AboutRate} {
+		deferral := &provider.TransientError{Failure: provider.Failure{Stage: provider.StageRcpt, Code: 451, About: about, Err: errors.New("later")}}
 		withRouter(t, func(s *surroundings) { s.probeErr = deferral }, func(t *testing.T, r *Router, s *surroundings) {
 			nextProbe := func(err error, wantHealthy bool) {
 				t.Helper()

@@ -1,3 +1,3 @@
 // Package sms has the limits that apply only to SMS. [Caps] bound the bill, and [Regions] pauses a country in which
-// they do not arrive. Package mail sends them.
+// they do not arrive. Package provider sends them.
 package sms

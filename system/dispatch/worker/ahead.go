@@ -3,7 +3,7 @@ package worker
 import (
 	"mailproof/system/delivery"
 	"mailproof/system/dispatch/scheduler"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // limitedAheadShare is the share of the connections that get an email ahead in a lane with a rate limit of its own. More
@@ -20,11 +20,11 @@ func aheadShare(limit Limiter) float64 {
 // transmitInTurn is [Worker.transmit] for an email that may have been claimed ahead. A recalled email has sent no body,
 // and waits in the lane again.
 func (w *Worker) transmitInTurn(c *claimed, lease held) result {
-	m := mail.Message{
+	m := provider.Message{
 		From: w.cfg.From, To: c.row.Recipient, IdempotencyKey: c.row.DedupeKey, Bytes: c.bytes, Expires: expiry(c.row, lease.until),
 	}
 	if c.turn != nil {
-		if connection, ok := c.sender.(mail.Pipeliner); ok && len(c.turn) == 0 {
+		if connection, ok := c.sender.(provider.Pipeliner); ok && len(c.turn) == 0 {
 			c.sender = connection.Announce(m)
 			defer func() { _ = c.sender.Close() }() // it cannot fail
 		}

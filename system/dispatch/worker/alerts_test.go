@@ -18,22 +18,22 @@ import (
 	"mailproof/system/delivery/wakeup"
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/sms"
-	"mailproof/system/mail"
 	"mailproof/system/platform/retry"
+	"mailproof/system/provider"
 )
 
-var tooFast = &mail.TransientError{Failure: mail.Failure{
-	Stage: mail.StageDot, Code: 454, About: mail.AboutRate, Free: true, Err: errors.New("maximum sending rate exceeded"),
+var tooFast = &provider.TransientError{Failure: provider.Failure{
+	Stage: provider.StageDot, Code: 454, About: provider.AboutRate, Free: true, Err: errors.New("maximum sending rate exceeded"),
 }}
 
-func rejectedAt(stage mail.Stage, code int) error {
-	return &mail.SenderRejectedError{Failure: mail.Failure{Stage: stage, Code: code, About: mail.AboutAccount, Err: errors.New("wrong sender")}}
+func rejectedAt(stage provider.Stage, code int) error {
+	return &provider.SenderRejectedError{Failure: provider.Failure{Stage: stage, Code: code, About: provider.AboutAccount, Err: errors.New("wrong sender")}}
 }
 
 // rejectsBad fails for the recipients that begin with "bad".
 type rejectsBad struct{ *world }
 
-func (s rejectsBad) Send(_ context.Context, m mail.Message, _ func() error) (string, error) {
+func (s rejectsBad) Send(_ context.Context, m provider.Message, _ func() error) (string, error) {
 	s.dots++
 	if strings.HasPrefix(m.To, "bad") {
 		return "", s.sendErr
@@ -74,20 +74,20 @@ func (w *world) incidents() []alerts.Alert {
 }
 
 func TestWhichFailuresRaiseAnAlert(t *testing.T) {
-	down := &mail.TransientError{Failure: mail.Failure{Stage: mail.StageConnect, Unavailable: true, Free: true, Err: errors.New("connection refused")}}
-	lost := &mail.AmbiguousError{Failure: mail.Failure{Stage: mail.StageDot, Err: io.EOF}}
-	inferred := &mail.SenderRejectedError{Failure: mail.Failure{Stage: mail.StageDot, Code: 554, Inferred: true, Err: errors.New("spam")}}
+	down := &provider.TransientError{Failure: provider.Failure{Stage: provider.StageConnect, Unavailable: true, Free: true, Err: errors.New("connection refused")}}
+	lost := &provider.AmbiguousError{Failure: provider.Failure{Stage: provider.StageDot, Err: io.EOF}}
+	inferred := &provider.SenderRejectedError{Failure: provider.Failure{Stage: provider.StageDot, Code: 554, Inferred: true, Err: errors.New("spam")}}
 	for name, c := range map[string]struct {
 		err        error
 		recipients []string
 		alert      alerts.Kind
 	}{
-		"a wrong login":                  {rejectedAt(mail.StageAuth, 535), []string{"bad@a.test"}, alerts.SenderRejected},
-		"a certificate":                  {rejectedAt(mail.StageSTARTTLS, 0), []string{"bad@a.test"}, alerts.SenderRejected},
+		"a wrong login":                  {rejectedAt(provider.StageAuth, 535), []string{"bad@a.test"}, alerts.SenderRejected},
+		"a certificate":                  {rejectedAt(provider.StageSTARTTLS, 0), []string{"bad@a.test"}, alerts.SenderRejected},
 		"equal rejections":               {inferred, []string{"bad@a.test"}, alerts.SenderRejected},
-		"one recipient is rejected":      {rejectedAt(mail.StageRcpt, 554), []string{"bad@a.test", "bad@a.test", "good@a.test", "bad@a.test"}, ""},
-		"it is the only one":             {rejectedAt(mail.StageRcpt, 554), slices.Repeat([]string{"bad@a.test"}, 10), alerts.SenderRejected},
-		"two recipients are rejected":    {rejectedAt(mail.StageRcpt, 554), numbered("bad#@a.test", 2), alerts.SenderRejected},
+		"one recipient is rejected":      {rejectedAt(provider.StageRcpt, 554), []string{"bad@a.test", "bad@a.test", "good@a.test", "bad@a.test"}, ""},
+		"it is the only one":             {rejectedAt(provider.StageRcpt, 554), slices.Repeat([]string{"bad@a.test"}, 10), alerts.SenderRejected},
+		"two recipients are rejected":    {rejectedAt(provider.StageRcpt, 554), numbered("bad#@a.test", 2), alerts.SenderRejected},
 		"an outage":                      {down, []string{"bad@a.test"}, alerts.MailServerUnavailable},
 		"a throttle":                     {tooFast, numbered("bad@#.test", 5), ""},
 		"one recipient's replies":        {lost, slices.Repeat([]string{"bad@a.test"}, 10), ""},
@@ -109,7 +109,7 @@ func TestWhichFailuresRaiseAnAlert(t *testing.T) {
 }
 
 func TestOneRejectedRecipientDelaysNobodyAndEnds(t *testing.T) {
-	for stage, code := range map[mail.Stage]int{mail.StageResponse: 400, mail.StageRcpt: 554, mail.StageDot: 554} {
+	for stage, code := range map[provider.Stage]int{provider.StageResponse: 400, provider.StageRcpt: 554, provider.StageDot: 554} {
 		t.Run(string(stage), func(t *testing.T) {
 			failingFor(t, rejectedAt(stage, code), func(w *world, _ *Worker, handle func(...string) time.Duration) {
 				require.Zero(w.t, handle("bad@a.test", "bad@a.test", "good@a.test"))
@@ -134,7 +134,7 @@ func TestThrottledEmailIsClaimedAgainWithoutARetryQueue(t *testing.T) {
 }
 
 func TestAPostponedEmailSaysWhyAndOldOnesAreSpaced(t *testing.T) {
-	failingFor(t, rejectedAt(mail.StageRcpt, 554), func(w *world, _ *Worker, handle func(...string) time.Duration) {
+	failingFor(t, rejectedAt(provider.StageRcpt, 554), func(w *world, _ *Worker, handle func(...string) time.Duration) {
 		handle(numbered("bad#@one.test", 12)...)
 		rejected := slices.Repeat([]string{"bad@one.test"}, 600)
 		handle(rejected...)
@@ -161,7 +161,7 @@ func TestSMSToACountryWhoseCarriersRefuseTheSenderIsNotSent(t *testing.T) {
 }
 
 func TestARejectedSenderIsAReasonUntilAnEmailIsAccepted(t *testing.T) {
-	failingFor(t, rejectedAt(mail.StageRcpt, 554), func(w *world, worker *Worker, handle func(...string) time.Duration) {
+	failingFor(t, rejectedAt(provider.StageRcpt, 554), func(w *world, worker *Worker, handle func(...string) time.Duration) {
 		handle("bad1@one.test")
 		require.Empty(w.t, worker.PauseReason())
 		handle("bad2@one.test")

@@ -11,9 +11,10 @@ import (
 	"mailproof/system/delivery/wakeup"
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/scheduler"
-	"mailproof/system/mail"
 	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/logging"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 // claimed is a row that a worker holds for one assignment.
@@ -22,10 +23,10 @@ type claimed struct {
 	row  delivery.Row
 	held held
 
-	provider   *provider
-	sender     mail.EmailSender // nil: the assignment only records a failed dial
-	bytes      []byte           // the email, once it is rendered
-	handedOver bool             // d is acked, and RabbitMQ has confirmed a successor message
+	provider   *upstream
+	sender     provider.EmailSender // nil: the assignment only records a failed dial
+	bytes      []byte               // the email, once it is rendered
+	handedOver bool                 // d is acked, and RabbitMQ has confirmed a successor message
 }
 
 // attempt runs one assignment with a claimed row, records the outcome and acks. again means that the row was no longer
@@ -208,7 +209,7 @@ func (w *Worker) recordProvider(ctx context.Context, c *claimed, facts scheduler
 }
 
 // transmit is the dialogue with a provider.
-func (w *Worker) transmit(c *claimed, m mail.Message, lease held) result {
+func (w *Worker) transmit(c *claimed, m provider.Message, lease held) result {
 	row := c.row
 	began := w.cfg.Now()
 	id, err := c.sender.Send(c.watch.sending, m, func() error {
@@ -218,7 +219,7 @@ func (w *Worker) transmit(c *claimed, m mail.Message, lease held) result {
 		return w.checkBeforeDot(c, lease)
 	})
 	res := classify(id, c.provider.Account.run.Observe(row.Recipient, err))
-	if refused, ok := errors.AsType[*mail.PermanentError](res.err); ok {
+	if refused, ok := errors.AsType[*provider.PermanentError](res.err); ok {
 		res.refusal.HardBounce = refused.IsHardBounce(row.Recipient)
 	}
 	if errors.Is(err, errDotNotConfirmed) { // neither the provider nor the email is at fault
@@ -238,7 +239,7 @@ func (w *Worker) transmit(c *claimed, m mail.Message, lease held) result {
 		failpoint.At(fpAfterFailure)
 	}
 	if row.Channel == contract.SMS {
-		res.segments, _ = mail.Segments(string(c.bytes))
+		res.segments, _ = render.Segments(string(c.bytes))
 	}
 	return res
 }
@@ -272,7 +273,7 @@ func (w *Worker) unrenderable(row delivery.Row, err error) result {
 	if row.UnrenderableSince != nil {
 		left -= row.ChangedAt.Sub(*row.UnrenderableSince)
 	}
-	_, isMismatch := errors.AsType[*mail.TemplateMismatchError](err)
+	_, isMismatch := errors.AsType[*render.TemplateMismatchError](err)
 	if !isMismatch || left <= 0 {
 		return resultOf(invalid, err)
 	}

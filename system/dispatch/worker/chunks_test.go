@@ -19,10 +19,10 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/wakeup"
-	"mailproof/system/mail"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/retry"
+	"mailproof/system/provider"
 )
 
 const campaignWorkers = 4
@@ -112,7 +112,7 @@ func (c *campaign) byIDs(_ context.Context, ids []uuid.UUID) (rows []delivery.Ro
 	return rows, nil
 }
 
-func (c *campaign) Send(_ context.Context, m mail.Message, _ func() error) (string, error) {
+func (c *campaign) Send(_ context.Context, m provider.Message, _ func() error) (string, error) {
 	var reader int
 	if _, err := fmt.Sscanf(m.To, "reader@%d", &reader); err != nil {
 		return "", err

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // extending is a store whose extensions take some time, and may fail.
@@ -74,7 +74,7 @@ type slowBeforeDot struct {
 	takes time.Duration
 }
 
-func (s slowBeforeDot) Send(ctx context.Context, m mail.Message, beforeCommit func() error) (string, error) {
+func (s slowBeforeDot) Send(ctx context.Context, m provider.Message, beforeCommit func() error) (string, error) {
 	time.Sleep(s.takes)
 	return s.world.Send(ctx, m, beforeCommit)
 }

@@ -9,7 +9,7 @@ import (
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/scheduler"
 	"mailproof/system/dispatch/sms"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 // Account is what the lanes of one process share about the provider's account.
 type Account struct {
 	budget     *budget.Budget
-	run        mail.RejectionRun
+	run        provider.RejectionRun
 	dispatcher *dispatcher // shared by the lanes that have this account as their first provider
 }
 
@@ -33,21 +33,22 @@ func NewAccount(b *budget.Budget) *Account {
 // Provider is one account that a lane can send with.
 type Provider struct {
 	Name    string // as in [delivery.Row.Provider]
-	Sender  mail.EmailSender
+	Sender  provider.EmailSender
 	Account *Account // shared by the lanes of a process; nil means an Account for this lane alone
 }
 
-type provider struct {
+// upstream is a [Provider] as this lane uses it.
+type upstream struct {
 	Provider
-	smtp *mail.SMTPSender // nil unless the scheduler opens the connections
+	smtp *provider.SMTPSender // nil unless the scheduler opens the connections
 }
 
-func newProvider(configured Provider) *provider {
-	p := &provider{Provider: configured}
+func newUpstream(configured Provider) *upstream {
+	p := &upstream{Provider: configured}
 	if p.Account == nil { // the sender may also serve another lane, which this lane knows nothing of
 		p.Account = NewAccount(budget.New(budget.Config{}))
 	} else {
-		p.smtp, _ = p.Sender.(*mail.SMTPSender)
+		p.smtp, _ = p.Sender.(*provider.SMTPSender)
 	}
 	return p
 }

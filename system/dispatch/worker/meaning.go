@@ -11,11 +11,11 @@ import (
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/scheduler"
-	"mailproof/system/mail"
 	"mailproof/system/platform/logging"
+	"mailproof/system/provider"
 )
 
-// kind classifies what happened to an email at one provider. Package mail parses the text of a reply, and everything
+// kind classifies what happened to an email at one provider. Package provider parses the text of a reply, and everything
 // after that depends only on the kind.
 type kind int
 
@@ -65,21 +65,21 @@ var meanings = map[kind]meaning{
 }
 
 // resultFor refines the table for the failures that concern a connection.
-func resultFor(k kind, f mail.Failure) scheduler.Result {
-	implicitTLS := f.Stage == mail.StageEHLO && f.Code == 0
+func resultFor(k kind, f provider.Failure) scheduler.Result {
+	implicitTLS := f.Stage == provider.StageEHLO && f.Code == 0
 	switch {
-	case k == throttle && f.Limit == mail.LimitConnections:
+	case k == throttle && f.Limit == provider.LimitConnections:
 		return scheduler.Crowded
-	case k == loginRejected && (implicitTLS || f.Stage == mail.StageSTARTTLS): // no password was sent, so probes cannot lock the account
+	case k == loginRejected && (implicitTLS || f.Stage == provider.StageSTARTTLS): // no password was sent, so probes cannot lock the account
 		return scheduler.Unavailable
 	}
 	return meanings[k].result
 }
 
 func resultOfDial(err error) scheduler.Result {
-	f, _ := mail.FailureOf(err)
+	f, _ := provider.FailureOf(err)
 	k := kindOf(err, f)
-	beforeGreeting := f.Stage == mail.StageConnect || f.Stage == mail.StageEHLO
+	beforeGreeting := f.Stage == provider.StageConnect || f.Stage == provider.StageEHLO
 	if k == noSession || (k == outage && beforeGreeting) {
 		return scheduler.NoConnection
 	}
@@ -127,7 +127,7 @@ func classify(id string, err error) result {
 		r.providerID = logging.Plain(id, 500)
 		return r
 	}
-	f, known := mail.FailureOf(err)
+	f, known := provider.FailureOf(err)
 	if !known {
 		return resultOf(undecided, fmt.Errorf("unclassified: %w", err))
 	}
@@ -136,10 +136,10 @@ func classify(id string, err error) result {
 	return r
 }
 
-func kindOf(err error, f mail.Failure) kind {
-	_, isAmbiguous := errors.AsType[*mail.AmbiguousError](err)
-	_, isRejection := errors.AsType[*mail.SenderRejectedError](err)
-	_, isPermanent := errors.AsType[*mail.PermanentError](err)
+func kindOf(err error, f provider.Failure) kind {
+	_, isAmbiguous := errors.AsType[*provider.AmbiguousError](err)
+	_, isRejection := errors.AsType[*provider.SenderRejectedError](err)
+	_, isPermanent := errors.AsType[*provider.PermanentError](err)
 	netError, isNetError := errors.AsType[net.Error](err)
 	replied := f.Code != 0
 	switch {
@@ -170,7 +170,7 @@ func kindOf(err error, f mail.Failure) kind {
 // interrupted is the result of a dialogue that this process has ended: after a timeout, in favour of another provider,
 // or at the end of the drain time. None of these is the email's fault.
 func interrupted(res result, cause error) result {
-	f, _ := mail.FailureOf(res.err)
+	f, _ := provider.FailureOf(res.err)
 	switch {
 	case res.outcome == ambiguous:
 		return resultOf(undecided, res.err)
@@ -181,10 +181,10 @@ func interrupted(res result, cause error) result {
 	if errors.Is(cause, scheduler.ErrSilent) {
 		k = timedOut
 	}
-	if k == timedOut && !mayBeOfRecipient(f) && f.Stage != mail.StageBody {
+	if k == timedOut && !mayBeOfRecipient(f) && f.Stage != provider.StageBody {
 		k = outage
 	}
-	res = resultOf(k, &mail.TransientError{Failure: mail.Failure{Stage: f.Stage, Err: cause}})
+	res = resultOf(k, &provider.TransientError{Failure: provider.Failure{Stage: f.Stage, Err: cause}})
 	res.refusal.Free = true
 	return res
 }
@@ -192,7 +192,7 @@ func interrupted(res result, cause error) result {
 // afterLease is the result of a dialogue during which the lease has run out. This process was paused or cut off, so a
 // missing reply says nothing about the provider, and must trip no circuit breaker.
 func afterLease(res result) result {
-	f, _ := mail.FailureOf(res.err)
+	f, _ := provider.FailureOf(res.err)
 	switch {
 	case f.Code != 0:
 	case res.outcome == transient:
@@ -204,11 +204,11 @@ func afterLease(res result) result {
 }
 
 // mayBeOfRecipient reports that the provider knew the recipient when it refused.
-func mayBeOfRecipient(f mail.Failure) bool {
+func mayBeOfRecipient(f provider.Failure) bool {
 	switch f.Stage {
-	case mail.StageRcpt, mail.StageData, mail.StageDot:
+	case provider.StageRcpt, provider.StageData, provider.StageDot:
 		return true
-	case mail.StageResponse: // not a wrong login or URL, and not a 429, which is about the client
+	case provider.StageResponse: // not a wrong login or URL, and not a 429, which is about the client
 		return f.Code == http.StatusBadRequest || f.Code == http.StatusForbidden || f.Code == http.StatusUnprocessableEntity
 	default:
 		return false

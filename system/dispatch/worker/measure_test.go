@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // What a lease is derived from (OB-02, ADR 0011): the attempt, and the whole time
@@ -33,9 +33,9 @@ func TestWhatIsMeasured(t *testing.T) {
 	require.Zero(t, metric(t, w, "notifyd_sends_in_flight").GetGauge().GetValue())
 
 	throttled := newWorld(t)
-	f := failure(mail.StageRcpt)
+	f := failure(provider.StageRcpt)
 	f.Free, f.RetryAfter = true, time.Minute
-	throttled.sendErr = &mail.TransientError{Failure: f}
+	throttled.sendErr = &provider.TransientError{Failure: f}
 	throttled.settled = settledAs(delivery.Failed, time.Minute)
 	throttled.run(t, body(t))
 	require.EqualValues(t, 1, metric(t, throttled, "notifyd_throttles_total").GetCounter().GetValue())

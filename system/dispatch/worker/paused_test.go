@@ -10,21 +10,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/dispatch/scheduler"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 func TestAPausedProcessDoesNotBlameItsProvider(t *testing.T) {
 	t.Parallel()
-	transientError := func(f mail.Failure) error { return &mail.TransientError{Failure: f} }
+	transientError := func(f provider.Failure) error { return &provider.TransientError{Failure: f} }
 	for _, c := range []struct {
 		err  error
 		want scheduler.Result
 	}{
-		{transientError(mail.Failure{Stage: mail.StageMail, Unavailable: true, Err: context.DeadlineExceeded}), scheduler.Nothing},
-		{transientError(mail.Failure{Stage: mail.StageData, Err: os.ErrDeadlineExceeded}), scheduler.Nothing},
-		{transientError(mail.Failure{Stage: mail.StageBody, Err: ErrLeaseOver}), scheduler.Nothing},
-		{transientError(mail.Failure{Stage: mail.StageDot, Code: 451, Err: errors.New("try later")}), scheduler.Deferred},
-		{&mail.AmbiguousError{Failure: mail.Failure{Stage: mail.StageDot, Err: os.ErrDeadlineExceeded}}, scheduler.Nothing},
+		{transientError(provider.Failure{Stage: provider.StageMail, Unavailable: true, Err: context.DeadlineExceeded}), scheduler.Nothing},
+		{transientError(provider.Failure{Stage: provider.StageData, Err: os.ErrDeadlineExceeded}), scheduler.Nothing},
+		{transientError(provider.Failure{Stage: provider.StageBody, Err: ErrLeaseOver}), scheduler.Nothing},
+		{transientError(provider.Failure{Stage: provider.StageDot, Code: 451, Err: errors.New("try later")}), scheduler.Deferred},
+		{&provider.AmbiguousError{Failure: provider.Failure{Stage: provider.StageDot, Err: os.ErrDeadlineExceeded}}, scheduler.Nothing},
 		{nil, scheduler.Accepted},
 	} {
 		inTime := classify("", c.err)
@@ -49,9 +49,9 @@ func TestOnlyATimelyExtensionKeepsALeaseFromRunningOut(t *testing.T) {
 // timingOut is a sender whose deadline ends before the server has replied to MAIL.
 type timingOut struct{ *world }
 
-func (s timingOut) Send(context.Context, mail.Message, func() error) (string, error) {
+func (s timingOut) Send(context.Context, provider.Message, func() error) (string, error) {
 	s.advance(s.slow)
-	return "", &mail.TransientError{Failure: mail.Failure{Stage: mail.StageMail, Unavailable: true, Err: context.DeadlineExceeded}}
+	return "", &provider.TransientError{Failure: provider.Failure{Stage: provider.StageMail, Unavailable: true, Err: context.DeadlineExceeded}}
 }
 
 func TestATimeoutCountsAgainstTheProviderOnlyWithinTheLease(t *testing.T) {
@@ -63,6 +63,6 @@ func TestATimeoutCountsAgainstTheProviderOnlyWithinTheLease(t *testing.T) {
 		leaseEnd := w.now.Add(45 * time.Second)
 		c := &claimed{job: &job{}, row: row(), sender: timingOut{w}, provider: worker.providers[worker.cfg.Providers[0].Name]}
 		c.watch = &watch{w: worker, sending: t.Context(), heldUntil: leaseEnd}
-		require.Equal(t, want, meanings[worker.transmit(c, mail.Message{}, held{since: w.now, until: leaseEnd}).kind].result, "after %s", took)
+		require.Equal(t, want, meanings[worker.transmit(c, provider.Message{}, held{since: w.now, until: leaseEnd}).kind].result, "after %s", took)
 	}
 }

@@ -16,14 +16,14 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/dispatch/failover"
-	"mailproof/system/mail"
 	"mailproof/system/platform/retry"
+	"mailproof/system/provider"
 )
 
 // senderFunc is a provider.
 type senderFunc func(ctx context.Context, beforeCommit func() error) error
 
-func (f senderFunc) Send(ctx context.Context, _ mail.Message, beforeCommit func() error) (string, error) {
+func (f senderFunc) Send(ctx context.Context, _ provider.Message, beforeCommit func() error) (string, error) {
 	return "server-id", f(ctx, beforeCommit)
 }
 
@@ -104,15 +104,15 @@ func answering(err error) senderFunc {
 }
 
 func rejection(code int, enhanced, text string) error {
-	return &mail.PermanentError{Failure: mail.Failure{Stage: mail.StageRcpt, Code: code, Enhanced: enhanced, Err: errors.New(text)}}
+	return &provider.PermanentError{Failure: provider.Failure{Stage: provider.StageRcpt, Code: code, Enhanced: enhanced, Err: errors.New(text)}}
 }
 
 func TestWhatTwoProvidersMakeOfOneEmail(t *testing.T) {
 	t.Parallel()
 	var (
-		later      = &mail.TransientError{Failure: failure(mail.StageRcpt)}
-		down       = &mail.TransientError{Failure: mail.Failure{Stage: mail.StageConnect, Free: true, Unavailable: true, Err: io.EOF}}
-		lost       = &mail.AmbiguousError{Failure: mail.Failure{Stage: mail.StageDot, Err: io.EOF}}
+		later      = &provider.TransientError{Failure: failure(provider.StageRcpt)}
+		down       = &provider.TransientError{Failure: provider.Failure{Stage: provider.StageConnect, Free: true, Unavailable: true, Err: io.EOF}}
+		lost       = &provider.AmbiguousError{Failure: provider.Failure{Stage: provider.StageDot, Err: io.EOF}}
 		sandbox    = rejection(554, "", "Message rejected: Email address is not verified")
 		noSuchUser = rejection(550, "5.1.1", "User unknown")
 		suppressed = rejection(554, "", "Message rejected: Address blacklisted.")
@@ -131,7 +131,7 @@ func TestWhatTwoProvidersMakeOfOneEmail(t *testing.T) {
 		backupRejected  bool
 	}{
 		"a temporary error": {primary: later, asked: both, recorded: free + "; accepted"},
-		"a rejected sender": {primary: rejectedAt(mail.StageDot, 554), asked: both, recorded: free + "; accepted"},
+		"a rejected sender": {primary: rejectedAt(provider.StageDot, 554), asked: both, recorded: free + "; accepted"},
 		"both refuse":       {primary: later, backup: later, asked: both, recorded: free + "; transient"},
 
 		"the primary refuses, the backup is down": {primary: later, backup: down, asked: both, recorded: free + "; transient"},
@@ -198,7 +198,7 @@ func TestAnAttemptIsAbortedOnlyBeforeTheDotAndItsRowSaysWhy(t *testing.T) {
 						require.NoError(t, beforeCommit())
 					}
 					if retry.Sleep(ctx, c.takes) != nil {
-						return &mail.TransientError{Failure: mail.Failure{Stage: mail.StageRcpt, Err: ctx.Err()}}
+						return &provider.TransientError{Failure: provider.Failure{Stage: provider.StageRcpt, Err: ctx.Err()}}
 					}
 					return nil
 				}, answering(nil))
@@ -220,7 +220,7 @@ func TestAnEmailThatMayHaveArrivedDoesNotProbeThePrimary(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPair(t)
 			p.lasts = 2 * time.Minute
-			reply := error(rejectedAt(mail.StageAuth, 535))
+			reply := error(rejectedAt(provider.StageAuth, 535))
 			worker := p.start(func(context.Context, func() error) error { return reply }, answering(nil))
 			defer worker.Stop()
 			p.deliver(t.Context(), worker, body(t))
@@ -240,7 +240,7 @@ func TestTheLogSaysWhyAnEmailWentToTheBackup(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPair(t)
 			p.choice = choice
-			p.send(answering(&mail.TransientError{Failure: failure(mail.StageRcpt)}), answering(nil))
+			p.send(answering(&provider.TransientError{Failure: failure(provider.StageRcpt)}), answering(nil))
 			require.Regexp(t, `msg=sent .*backup_reason=".*`+reason, p.logged.String())
 			require.Equal(t, 1, strings.Count(p.logged.String(), "backup_reason"))
 		})

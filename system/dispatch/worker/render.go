@@ -6,12 +6,13 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 // Renderer makes an email's bytes from its row. The email's date is the time of the first claim, so that a second
 // rendering of a row whose bytes were not stored in time gives the same email.
-func Renderer(render func(mail.Rendering) (mail.Message, error)) func(delivery.Row) ([]byte, error) {
+func Renderer(render func(render.Rendering) (provider.Message, error)) func(delivery.Row) ([]byte, error) {
 	return func(row delivery.Row) ([]byte, error) {
 		in, err := RenderingOf(row)
 		if err != nil {
@@ -23,7 +24,7 @@ func Renderer(render func(mail.Rendering) (mail.Message, error)) func(delivery.R
 }
 
 // RenderingOf decodes a row's payload according to its type.
-func RenderingOf(row delivery.Row) (mail.Rendering, error) {
+func RenderingOf(row delivery.Row) (render.Rendering, error) {
 	in, err := decodeRow(row)
 	if err != nil {
 		return in, fmt.Errorf("payload of %s: %w", row.DedupeKey, err)
@@ -31,8 +32,8 @@ func RenderingOf(row delivery.Row) (mail.Rendering, error) {
 	return in, nil
 }
 
-func decodeRow(row delivery.Row) (mail.Rendering, error) {
-	in := mail.Rendering{
+func decodeRow(row delivery.Row) (render.Rendering, error) {
+	in := render.Rendering{
 		Template: contract.TemplateTicketConfirmed, DedupeKey: row.DedupeKey, BookingID: row.BookingID, To: row.Recipient, Date: row.CreatedAt,
 		Channel:    row.Channel,
 		ResendNote: row.HasResendNote(),
@@ -53,7 +54,7 @@ func decodeRow(row delivery.Row) (mail.Rendering, error) {
 	return in, err
 }
 
-func requested(row delivery.Row, in mail.Rendering) (mail.Rendering, error) {
+func requested(row delivery.Row, in render.Rendering) (render.Rendering, error) {
 	var p contract.RequestPayload
 	if err := json.Unmarshal(row.Payload, &p); err != nil {
 		return in, err

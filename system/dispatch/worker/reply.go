@@ -11,8 +11,8 @@ import (
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/failover"
 	"mailproof/system/dispatch/scheduler"
-	"mailproof/system/mail"
-	"mailproof/system/mail/smtpreply"
+	"mailproof/system/provider"
+	"mailproof/system/provider/smtpreply"
 )
 
 const (
@@ -27,11 +27,11 @@ const (
 // from this reply and earlier replies: the cost of a refusal, and any alert.
 func (w *Worker) reportReply(c *claimed, res *result) {
 	w.weighAtBackup(c, res)
-	f, _ := mail.FailureOf(res.err)
+	f, _ := provider.FailureOf(res.err)
 	reply := scheduler.Reply{
 		Result: resultFor(res.kind, f), Cause: res.err, ServerTime: res.took, RetryAfter: f.RetryAfter,
 		Refused: res.outcome == transient || res.outcome == senderRejected, Costs: !res.refusal.Free,
-		MayPassSome: f.Limit == mail.LimitQuota || f.Inferred, BackupRejected: res.refusal.BackupRejected,
+		MayPassSome: f.Limit == provider.LimitQuota || f.Inferred, BackupRejected: res.refusal.BackupRejected,
 	}
 	var record scheduler.Record
 	w.dispatcher.step(func() {
@@ -58,12 +58,12 @@ func (w *Worker) replyForBudget(c *claimed, res result, record scheduler.Record)
 		return budget.Reply{Kind: meanings[res.kind].budget}
 	}
 	w.cfg.Metrics.Throttled(c.row.Type.Lane())
-	f, _ := mail.FailureOf(res.err)
-	if f.Limit == mail.LimitConnections { // this throttle says nothing about the rate
+	f, _ := provider.FailureOf(res.err)
+	if f.Limit == provider.LimitConnections { // this throttle says nothing about the rate
 		c.provider.Account.budget.ConnectionRefused(true, res.refusal.Err)
 		return budget.Reply{Kind: budget.Refused}
 	}
-	if f.Stage == mail.StageResponse { // a 429 asks the whole client to wait (RFC 6585 section 4)
+	if f.Stage == provider.StageResponse { // a 429 asks the whole client to wait (RFC 6585 section 4)
 		f.RetryAfter = cmp.Or(f.RetryAfter, w.cfg.Pause.First)
 	}
 	return budget.Reply{Kind: budget.Throttled, RetryAfter: f.RetryAfter, Text: res.refusal.Err, Again: record.Refusals > 1, Suspect: record.Strikes > 0}
@@ -109,13 +109,13 @@ func (w *Worker) weighAtBackup(c *claimed, res *result) {
 
 // rejectsForGood reports that a provider will never accept the email, although its address may be good.
 func rejectsForGood(res result, recipient string) bool {
-	f, _ := mail.FailureOf(res.err)
+	f, _ := provider.FailureOf(res.err)
 	switch res.kind {
 	case permanentError:
 		reply := smtpreply.Reply{Code: f.Code, Enhanced: f.Enhanced, Text: fmt.Sprint(f.Err)}
 		return reply.Cause(recipient) != smtpreply.BadAddress && !reply.IsSuppressed(recipient)
 	case invalid: // the server lacks SMTPUTF8
-		return f.Stage == mail.StageMail
+		return f.Stage == provider.StageMail
 	}
 	return f.Inferred
 }

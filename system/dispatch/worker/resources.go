@@ -5,12 +5,12 @@ import (
 
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/scheduler"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // connection is the worker's side of a [scheduler.Connection]. sender is set once the dial has ended.
 type connection struct {
-	sender mail.EmailSender
+	sender provider.EmailSender
 	close  context.CancelFunc
 }
 

@@ -8,12 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 func TestAnEmailWaitsAnHourForOtherTemplates(t *testing.T) {
 	t.Parallel()
-	mismatch := &mail.TemplateMismatchError{Err: errors.New("there is no template")}
+	mismatch := &render.TemplateMismatchError{Err: errors.New("there is no template")}
 	for name, c := range map[string]struct {
 		err        error
 		failingFor time.Duration // 0: this is the first failure
@@ -23,7 +24,7 @@ func TestAnEmailWaitsAnHourForOtherTemplates(t *testing.T) {
 		"the first failure of an old email": {mismatch, 0, "transient, free", delays[0]},
 		"the last wait ends with the hour":  {mismatch, time.Hour - time.Second, "transient, free", time.Second},
 		"the hour is over":                  {mismatch, time.Hour, "permanent", 0},
-		"no template could help":            {mail.ErrAddress, 0, "permanent", 0},
+		"no template could help":            {provider.ErrAddress, 0, "permanent", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

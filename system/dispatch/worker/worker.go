@@ -172,7 +172,7 @@ type Config struct {
 type Worker struct {
 	cfg       Config
 	lane      string
-	providers map[string]*provider
+	providers map[string]*upstream
 	router    *failover.Router // nil without a backup
 
 	laneConfig scheduler.LaneConfig
@@ -205,13 +205,13 @@ func New(cfg Config) *Worker {
 		cfg.Now = time.Now
 	}
 	cfg.Retry.Works = cfg.Works
-	w := &Worker{cfg: cfg, lane: cfg.Type.Lane(), providers: map[string]*provider{}}
+	w := &Worker{cfg: cfg, lane: cfg.Type.Lane(), providers: map[string]*upstream{}}
 	w.laneConfig = scheduler.LaneConfig{
 		Campaigns: cfg.Type == contract.Marketing, MinSize: unlimited, MaxSize: unlimited, SlowSends: cfg.SlowSends,
 		RetryDelay: cfg.RetryDelays[0], MaxWait: maxUnacked, MaxPause: cfg.Pause.Max, AheadShare: aheadShare(cfg.Limit),
 	}
 	for _, configured := range cfg.Providers {
-		w.providers[configured.Name] = newProvider(configured)
+		w.providers[configured.Name] = newUpstream(configured)
 		w.laneConfig.Providers = append(w.laneConfig.Providers, configured.Name)
 	}
 	primary := w.providers[cfg.Providers[0].Name]

@@ -20,10 +20,10 @@ import (
 	"mailproof/system/delivery/wakeup"
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/dlq"
-	"mailproof/system/mail"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/retry"
+	"mailproof/system/provider"
 )
 
 var (
@@ -199,21 +199,21 @@ func (w *world) Raise(_ context.Context, a ...alerts.Alert) error {
 }
 
 // Send is the mail server as the sender sees it.
-func (w *world) Send(ctx context.Context, m mail.Message, beforeCommit func() error) (string, error) {
+func (w *world) Send(ctx context.Context, m provider.Message, beforeCommit func() error) (string, error) {
 	require.Equal(w.t, "anna@example.test", m.To)
 	if err := w.step("send " + string(m.Bytes)); err != nil {
-		return "", &mail.AmbiguousError{Failure: mail.Failure{Err: err}}
+		return "", &provider.AmbiguousError{Failure: provider.Failure{Err: err}}
 	}
 	w.advance(w.slow)
 	if err := beforeCommit(); err != nil {
-		return "", &mail.TransientError{Failure: mail.Failure{Stage: mail.StageDot, Err: err}}
+		return "", &provider.TransientError{Failure: provider.Failure{Stage: provider.StageDot, Err: err}}
 	}
 	w.dots++
 	if w.panics {
 		panic("the reply has no text")
 	}
 	if retry.Sleep(ctx, w.slowDot) != nil {
-		return "", &mail.AmbiguousError{Failure: mail.Failure{Stage: mail.StageDot, Err: ctx.Err()}}
+		return "", &provider.AmbiguousError{Failure: provider.Failure{Stage: provider.StageDot, Err: ctx.Err()}}
 	}
 	if w.sendErr != nil {
 		return "", w.sendErr
@@ -294,8 +294,8 @@ const (
 	sending  = "send stored mail"
 )
 
-func failure(stage mail.Stage) mail.Failure {
-	return mail.Failure{Stage: stage, Code: 451, Err: errors.New("<anna@example.test> later")}
+func failure(stage provider.Stage) provider.Failure {
+	return provider.Failure{Stage: stage, Code: 451, Err: errors.New("<anna@example.test> later")}
 }
 
 // Order: settle → publish (confirmed) → ack, for each outcome (design §3).
@@ -318,42 +318,42 @@ func TestOutcomes(t *testing.T) {
 		},
 		"transient goes to the retry queue that covers the wait": {
 			func(w *world) {
-				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
+				w.sendErr = &provider.TransientError{Failure: failure(provider.StageRcpt)}
 				w.settled = settledAs(delivery.Failed, time.Minute)
 			},
 			[]string{"claim", "store mail", sending, "transient", retry1m, "ack"},
 		},
 		"a wait beyond all retry delays goes to the longest": {
 			func(w *world) {
-				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
+				w.sendErr = &provider.TransientError{Failure: failure(provider.StageRcpt)}
 				w.settled = settledAs(delivery.Failed, time.Hour)
 			},
 			[]string{"claim", "store mail", sending, "transient", retry5m, "ack"},
 		},
 		"attempts used up: dead letter, alert, mark, ack (AC4)": {
 			func(w *world) {
-				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
+				w.sendErr = &provider.TransientError{Failure: failure(provider.StageRcpt)}
 				w.settled = settledAs(delivery.Dead, 0)
 			},
 			[]string{"claim", "store mail", sending, "transient", dlx, "alert mail-dead", "mark", "ack"},
 		},
 		"permanent: dead at once, no retry (AC5)": {
 			func(w *world) {
-				w.sendErr = &mail.PermanentError{Failure: failure(mail.StageRcpt)}
+				w.sendErr = &provider.PermanentError{Failure: failure(provider.StageRcpt)}
 				w.settled = settledAs(delivery.Dead, 0)
 			},
 			[]string{"claim", "store mail", sending, "permanent", dlx, "alert mail-dead", "mark", "ack"},
 		},
 		"ambiguous under at-most-once: UNKNOWN and an alert": {
 			func(w *world) {
-				w.sendErr = &mail.AmbiguousError{Failure: failure(mail.StageDot)}
+				w.sendErr = &provider.AmbiguousError{Failure: failure(provider.StageDot)}
 				w.settled = settledAs(delivery.Unknown, 0)
 			},
 			[]string{"claim", "store mail", sending, "ambiguous", "alert mail-unknown", "ack"},
 		},
 		"ambiguous under at-least-once: tried again": {
 			func(w *world) {
-				w.sendErr = &mail.AmbiguousError{Failure: failure(mail.StageDot)}
+				w.sendErr = &provider.AmbiguousError{Failure: failure(provider.StageDot)}
 				w.settled = settledAs(delivery.Failed, 10*time.Second)
 			},
 			[]string{"claim", "store mail", sending, "ambiguous", retry10s, "ack"},
@@ -367,7 +367,7 @@ func TestOutcomes(t *testing.T) {
 		},
 		"a refusal of the lane costs no attempt and is alerted": {
 			func(w *world) {
-				w.sendErr = &mail.SenderRejectedError{Failure: failure(mail.StageAuth)}
+				w.sendErr = &provider.SenderRejectedError{Failure: failure(provider.StageAuth)}
 				w.settled = settledAs(delivery.Failed, time.Millisecond)
 				w.claims = append(w.claims, delivery.Claim{Status: delivery.Cancelled})
 			},
@@ -432,7 +432,7 @@ func TestOutcomes(t *testing.T) {
 		"the database fails at every step": {
 			func(w *world) {
 				w.storeErr = map[string]int{"claim": 3, "store mail": 2, "transient": 4, "mark": 2}
-				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
+				w.sendErr = &provider.TransientError{Failure: failure(provider.StageRcpt)}
 				w.settled = settledAs(delivery.Dead, 0)
 			},
 			[]string{"claim", "store mail", sending, "transient", dlx, "alert mail-dead", "mark", "ack"},
@@ -440,7 +440,7 @@ func TestOutcomes(t *testing.T) {
 		"a publish without a confirm is repeated before the ack": {
 			func(w *world) {
 				w.pubErr[retry10s] = 3
-				w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
+				w.sendErr = &provider.TransientError{Failure: failure(provider.StageRcpt)}
 				w.settled = settledAs(delivery.Failed, 10*time.Second)
 			},
 			[]string{"claim", "store mail", sending, "transient", retry10s, "ack"},
@@ -501,13 +501,13 @@ func TestLeaseIsCheckedRightBeforeTheDot(t *testing.T) {
 func TestThrottleHoldsTheLane(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		err  mail.Failure
+		err  provider.Failure
 		wait time.Duration
 	}{
-		"429, come again":            {mail.Failure{Stage: mail.StageResponse, Code: 429, Free: true, RetryAfter: 3 * time.Second}, 3 * time.Second},
-		"429 alone":                  {mail.Failure{Stage: mail.StageResponse, Code: 429, Free: true}, time.Second},
-		"503 is the email's own":     {mail.Failure{Stage: mail.StageResponse, Code: 503, RetryAfter: 3 * time.Second}, 0},
-		"no connection: never tried": {mail.Failure{Stage: mail.StageConnect, Free: true}, 0},
+		"429, come again":            {provider.Failure{Stage: provider.StageResponse, Code: 429, Free: true, RetryAfter: 3 * time.Second}, 3 * time.Second},
+		"429 alone":                  {provider.Failure{Stage: provider.StageResponse, Code: 429, Free: true}, time.Second},
+		"503 is the email's own":     {provider.Failure{Stage: provider.StageResponse, Code: 503, RetryAfter: 3 * time.Second}, 0},
+		"no connection: never tried": {provider.Failure{Stage: provider.StageConnect, Free: true}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -515,7 +515,7 @@ func TestThrottleHoldsTheLane(t *testing.T) {
 				w := newWorld(t)
 				w.now = time.Time{} // the bubble's own clock
 				w.limit = &limits{}
-				w.sendErr = &mail.TransientError{Failure: c.err}
+				w.sendErr = &provider.TransientError{Failure: c.err}
 				w.settled = settledAs(delivery.Cancelled, 0)
 				worker := w.worker()
 				worker.cfg.Pause = retry.Backoff{First: time.Second, Max: time.Minute}
@@ -601,7 +601,7 @@ func TestStopEndsTheWaitOfAPausedLane(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.sendErr = &mail.SenderRejectedError{Failure: failure(mail.StageAuth)}
+		w.sendErr = &provider.SenderRejectedError{Failure: failure(provider.StageAuth)}
 		w.settled = settledAs(delivery.Failed, time.Millisecond)
 		worker := w.worker()
 		time.AfterFunc(time.Second/2, worker.Stop)
@@ -659,7 +659,7 @@ func TestMessageThatFailsForItsOwnSakeIsPutAside(t *testing.T) {
 func TestSuccessorIsWrittenFromTheRow(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.sendErr = &mail.TransientError{Failure: failure(mail.StageRcpt)}
+	w.sendErr = &provider.TransientError{Failure: failure(provider.StageRcpt)}
 	w.settled = settledAs(delivery.Failed, time.Minute)
 	w.run(t, body(t))
 	m := w.messages[0]
@@ -688,7 +688,7 @@ func TestLateLaneStoresOnlyWhatFailed(t *testing.T) {
 		want []string
 	}{
 		{nil, delivery.Sent, []string{"claim", "send mail", "accepted", "ack"}},
-		{&mail.TransientError{Failure: failure(mail.StageRcpt)}, delivery.Failed, []string{"claim", "send mail", "store mail", "transient", retry10s, "ack"}},
+		{&provider.TransientError{Failure: failure(provider.StageRcpt)}, delivery.Failed, []string{"claim", "send mail", "store mail", "transient", retry10s, "ack"}},
 	} {
 		w := newWorld(t)
 		w.sendErr, w.settled = test.err, settledAs(test.end, time.Second)

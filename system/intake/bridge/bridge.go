@@ -26,7 +26,7 @@
 // A batch takes a fixed number of statements, whatever its events are, because the tickets behind it wait
 // meanwhile. Only failures, and different events for one key, add more.
 //
-// It must not import package mail: only workers send.
+// It must not import package provider: only workers send.
 package bridge
 
 import (

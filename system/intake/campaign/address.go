@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"mailproof/system/contract/address"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 func trim(s string) string { return strings.TrimFunc(s, address.IsInvisible) }
@@ -24,7 +24,7 @@ func recipient(written string) (address, name string, err error) {
 	if name, err = displayName(name, address); err != nil {
 		return "", "", err
 	}
-	if _, err := mail.ParseAddress(address); err != nil {
+	if _, err := provider.ParseAddress(address); err != nil {
 		if strings.Count(address, "@") > 1 {
 			err = fmt.Errorf("%w: %w", err, errSeveral)
 		}
@@ -43,7 +43,7 @@ func displayName(name, address string) (string, error) {
 	case name == "", strings.EqualFold(name, address):
 		return "", nil
 	case strings.ContainsAny(name, "@<>\r\n"):
-		return "", fmt.Errorf("%w: %w", mail.ErrAddress, errSeveral)
+		return "", fmt.Errorf("%w: %w", provider.ErrAddress, errSeveral)
 	}
 	name, err := new(mime.WordDecoder).DecodeHeader(name)
 	if err != nil {

@@ -44,11 +44,11 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/wakeup"
-	"mailproof/system/mail"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/retry"
+	"mailproof/system/render"
 )
 
 // Crash points between two steps.
@@ -113,7 +113,7 @@ type Config struct {
 	// in progress at once, default 2. A ticket waits behind them in the database.
 	Batch, Window int
 	// Templates that a campaign may use. nil: the built-in ones.
-	Templates *mail.Templates
+	Templates *render.Templates
 	// UnsubscribeURL is stored with each email, so that the process that sends it need not have the setting.
 	UnsubscribeURL string
 	// Refusal is why the service's settings allow no campaign, or nil. A dry run checks its list all the same.
@@ -141,7 +141,7 @@ func New(cfg Config) *Service {
 // Request is one call, or one of several, for a campaign's emails.
 type Request struct {
 	ID       string
-	Template string // one of [mail.Templates.Campaigns]
+	Template string // one of [render.Templates.Campaigns]
 	// SendAfter and ExpiresAt bound when the emails of this call may be sent, by
 	// the database's clock; nil: they do not. An email that waits past ExpiresAt
 	// becomes EXPIRED and is not sent.
@@ -165,7 +165,7 @@ type Request struct {
 	// Report, if not nil, is filled in by the call.
 	Report *Report
 
-	templates     *mail.Templates
+	templates     *render.Templates
 	onlyAddresses bool // see [AddressList]
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/system/contract"
-	"mailproof/system/mail"
+	"mailproof/system/render"
 )
 
 func TestOptedOutReadersAreSkippedAndCounted(t *testing.T) {
@@ -90,12 +90,12 @@ func TestImportReadsTheValuesOfPostgres(t *testing.T) {
 	}
 }
 
-func newsTemplate(t *testing.T) *mail.Templates {
+func newsTemplate(t *testing.T) *render.Templates {
 	t.Helper()
 	dir := t.TempDir()
 	const news = `{{define "subject"}}News{{end}}{{define "body"}}{{.Name}} {{optional . "first_name"}} {{optional . "city"}} {{.Unsubscribe}}{{end}}`
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "news.en.txt"), []byte(news), 0o600))
-	templates, err := mail.LoadTemplates(dir)
+	templates, err := render.LoadTemplates(dir)
 	require.NoError(t, err)
 	return templates
 }
@@ -123,7 +123,7 @@ func TestMarksOfMissingValuesAreEmptyCells(t *testing.T) {
 	}
 }
 
-func dryRun(t *testing.T, r Request, templates *mail.Templates) (Receipt, error) {
+func dryRun(t *testing.T, r Request, templates *render.Templates) (Receipt, error) {
 	r.DryRun = true
 	return New(Config{Templates: templates}).Send(t.Context(), r)
 }

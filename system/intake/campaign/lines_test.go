@@ -17,7 +17,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/render"
 )
 
 func list(body string) Request {
@@ -214,7 +214,7 @@ func TestColumnsFillTheFieldsOfATemplate(t *testing.T) {
 	dir := t.TempDir()
 	const sale = `{{define "subject"}}Sale{{end}}{{define "body"}}{{.first_name}} {{.code}} {{.Unsubscribe}}{{end}}`
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "sale.en.txt"), []byte(sale), 0o600))
-	templates, err := mail.LoadTemplates(dir)
+	templates, err := render.LoadTemplates(dir)
 	require.NoError(t, err)
 	w := newWorld()
 	send := func(lastRow string) error {

@@ -8,30 +8,31 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/dispatch/worker"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
-// Checking returns a function that renders as render does. It first applies the checks of a POST to a request
+// Checking returns a function that renders as renderIt does. It first applies the checks of a POST to a request
 // that an application has written in its own transaction.
-func (s *Service) Checking(render func(mail.Rendering) (mail.Message, error)) func(mail.Rendering) (mail.Message, error) {
-	return func(in mail.Rendering) (mail.Message, error) {
+func (s *Service) Checking(renderIt func(render.Rendering) (provider.Message, error)) func(render.Rendering) (provider.Message, error) {
+	return func(in render.Rendering) (provider.Message, error) {
 		if !in.Unchecked {
-			return render(in)
+			return renderIt(in)
 		}
 		in, err := s.checked(in)
 		if err != nil {
 			if !isTemplateMismatch(err) { // else an [Admission] decides, and counts it
 				s.cfg.Metrics.Request(outcomeInvalid)
 			}
-			return mail.Message{}, err
+			return provider.Message{}, err
 		}
 		s.cfg.Metrics.Request(outcomeAccepted)
-		return render(in)
+		return renderIt(in)
 	}
 }
 
 func isTemplateMismatch(err error) bool {
-	_, is := errors.AsType[*mail.TemplateMismatchError](err)
+	_, is := errors.AsType[*render.TemplateMismatchError](err)
 	return is
 }
 
@@ -45,8 +46,8 @@ func (s *Service) checkRow(row delivery.Row) error {
 	return err
 }
 
-// checked is [mail.Templates.Checked] with the other checks of a POST.
-func (s *Service) checked(in mail.Rendering) (mail.Rendering, error) {
+// checked is [render.Templates.Checked] with the other checks of a POST.
+func (s *Service) checked(in render.Rendering) (render.Rendering, error) {
 	key, _, _ := strings.Cut(strings.TrimPrefix(in.DedupeKey, contract.RequestKey("")), ":resend:")
 	r := contract.Request{
 		Key: key, To: in.To, Channel: in.Channel, Attachments: in.Attachments,

@@ -12,8 +12,8 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/dispatch/worker"
-	"mailproof/system/mail"
 	"mailproof/system/platform/metrics"
+	"mailproof/system/render"
 )
 
 type rowRenderer func(delivery.Row) ([]byte, error)
@@ -25,15 +25,15 @@ func newRowRenderer(tb testing.TB) rowRenderer {
 	layout := strings.Repeat(`<div style="padding:8px;font-family:sans-serif;color:#222">A line of the layout</div>`+"\n", 400)
 	for builtIn, own := range map[string]string{"ticket-confirmed": "receipt", "offer": "newsletter"} {
 		for _, ending := range []string{".en.txt", ".en.html"} {
-			source, err := os.ReadFile(filepath.Join("..", "..", "mail", "templates", builtIn+ending))
+			source, err := os.ReadFile(filepath.Join("..", "..", "render", "templates", builtIn+ending))
 			require.NoError(tb, err)
 			text := strings.Replace(string(source), "<hr>\n", "<hr>\n"+layout, 1)
 			require.NoError(tb, os.WriteFile(filepath.Join(folder, own+ending), []byte(text), 0o644))
 		}
 	}
-	templates, err := mail.LoadTemplates(folder)
+	templates, err := render.LoadTemplates(folder)
 	require.NoError(tb, err)
-	renderer, err := mail.NewRenderer(mail.RendererConfig{From: "shop@example.test", Templates: templates})
+	renderer, err := render.NewRenderer(render.RendererConfig{From: "shop@example.test", Templates: templates})
 	require.NoError(tb, err)
 	s := &Service{cfg: Config{Templates: templates, Metrics: metrics.New()}}
 	return worker.Renderer(s.Checking(renderer.Render))

@@ -26,10 +26,10 @@ import (
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/failover"
 	"mailproof/system/dispatch/sms"
-	smtp "mailproof/system/mail"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/envconfig"
 	"mailproof/system/platform/kafka"
+	"mailproof/system/provider"
 	"mailproof/system/wiring"
 )
 
@@ -55,7 +55,7 @@ type Config struct {
 
 	ResendWebhookSecret string `env:"RESEND_WEBHOOK_SECRET" secret:"all" doc:"signing key whsec_… of the webhook that Resend sends to /webhooks/resend at WEBHOOK_ADDR; NEW,OLD accepts both; empty: webhooks are not accepted"`
 
-	smtp.TwilioSettings
+	provider.TwilioSettings
 
 	ProviderDailyQuota   int `env:"PROVIDER_DAILY_QUOTA" envDefault:"0" zero:"allowed" doc:"emails that the provider allows the account in 24 hours; marketing waits when only the reserve is left; 0: none"`
 	ProviderDailyReserve int `env:"PROVIDER_DAILY_RESERVE" envDefault:"0" zero:"allowed" doc:"the part of the daily quota that is kept for tickets; 0 means a fifth"`
@@ -320,7 +320,7 @@ func (c Config) checkPromises(bad report) {
 func (c Config) MarketingLogin() failover.Login {
 	return failover.Login{
 		Name: failover.Marketing, Addr: c.MarketingSMTPAddr, User: c.MarketingSMTPUser, Password: c.MarketingSMTPPassword, TLS: c.MarketingSMTPTLS,
-		Settings: smtp.SMTPSettings{SMTPHelo: c.SMTPHelo},
+		Settings: provider.SMTPSettings{SMTPHelo: c.SMTPHelo},
 		Limits:   budget.Limits{Rate: c.MarketingSMTPRate, DailyQuota: c.MarketingSMTPDailyQuota, Reserve: -1},
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/system/contract"
-	"mailproof/system/mail"
+	"mailproof/system/render"
 )
 
 // unsubscribeVariable is notifyd's, because only that sends campaigns.
@@ -65,17 +65,17 @@ func Command(program string, out io.Writer) *cobra.Command {
 func variable(program, name string) string { return strings.ToUpper(program) + "_" + name }
 
 // load warns if only the other program has a folder.
-func (p preview) load(cmd *cobra.Command) (*mail.Templates, error) {
+func (p preview) load(cmd *cobra.Command) (*render.Templates, error) {
 	folder := cmp.Or(p.folder, os.Getenv(variable(p.program, "TEMPLATES")))
 	for _, other := range []string{"notifyd", "monolithd"} {
 		if folder == "" && os.Getenv(variable(other, "TEMPLATES")) != "" {
 			cmd.PrintErrf("these are the built-in templates; for those of %s, run %s preview\n", variable(other, "TEMPLATES"), other)
 		}
 	}
-	return mail.LoadTemplatesWithFallback(folder, os.Getenv(variable(p.program, "FALLBACK_LOCALE")))
+	return render.LoadTemplatesWithFallback(folder, os.Getenv(variable(p.program, "FALLBACK_LOCALE")))
 }
 
-func listTemplates(t *mail.Templates, kind string) string {
+func listTemplates(t *render.Templates, kind string) string {
 	var b strings.Builder
 	for _, name := range t.Names() {
 		fmt.Fprintf(&b, "%s\n  locales: %s\n  fields:  %s\n", name+kind, strings.Join(t.Locales(name), ", "), cmp.Or(strings.Join(t.Fields(name), ", "), "none"))
@@ -83,8 +83,8 @@ func listTemplates(t *mail.Templates, kind string) string {
 	return b.String()
 }
 
-func (p preview) email(cmd *cobra.Command, templates *mail.Templates, name string) (string, error) {
-	r, err := mail.NewRenderer(mail.RendererConfig{
+func (p preview) email(cmd *cobra.Command, templates *render.Templates, name string) (string, error) {
+	r, err := render.NewRenderer(render.RendererConfig{
 		From:           cmp.Or(os.Getenv(variable(p.program, "MAIL_FROM")), "tickets@example.test"),
 		UnsubscribeURL: os.Getenv(unsubscribeVariable), Templates: templates,
 		Log: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)),
@@ -117,7 +117,7 @@ func (p preview) email(cmd *cobra.Command, templates *mail.Templates, name strin
 	return p.render(r, in)
 }
 
-func (p preview) channelOf(t *mail.Templates, name string) (contract.Channel, error) {
+func (p preview) channelOf(t *render.Templates, name string) (contract.Channel, error) {
 	switch c := contract.Channel(strings.ToUpper(p.channel)); {
 	case c == contract.Email, c == contract.SMS:
 		return c, nil
@@ -130,7 +130,7 @@ func (p preview) channelOf(t *mail.Templates, name string) (contract.Channel, er
 }
 
 // sms returns the text, and says on stderr what it costs.
-func (p preview) sms(cmd *cobra.Command, r *mail.Renderer, in mail.Rendering) (string, error) {
+func (p preview) sms(cmd *cobra.Command, r *render.Renderer, in render.Rendering) (string, error) {
 	if p.format != "text" {
 		return "", fmt.Errorf("--format is %q, but an SMS is only text", p.format)
 	}
@@ -138,7 +138,7 @@ func (p preview) sms(cmd *cobra.Command, r *mail.Renderer, in mail.Rendering) (s
 	if err != nil {
 		return "", err
 	}
-	n, outside := mail.Segments(content.Text)
+	n, outside := render.Segments(content.Text)
 	cmd.PrintErrf("segments: %d\n", n)
 	if outside != 0 {
 		cmd.PrintErrf("%q is not in the GSM alphabet, so a segment holds 70 characters instead of 160\n", outside)
@@ -166,7 +166,7 @@ func (p preview) readData(stdin io.Reader) ([]byte, error) {
 	return data, err
 }
 
-func (p preview) render(r *mail.Renderer, in mail.Rendering) (string, error) {
+func (p preview) render(r *render.Renderer, in render.Rendering) (string, error) {
 	if p.format == "eml" {
 		m, err := r.Render(in)
 		return strings.ReplaceAll(string(m.Bytes), "\r\n", "\n"), err

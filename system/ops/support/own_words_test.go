@@ -19,8 +19,8 @@ func TestTheWordingOfOwnErrorsIsShownWhole(t *testing.T) {
 	valueOrExample := regexp.MustCompile(`[%\d]|shop\.test|://|xn--`)
 	var missing []string
 	for _, pattern := range []string{
-		"mail/address.go", "mail/api.go", "mail/conn.go", "mail/mail.go", "mail/render.go", "mail/resend.go", "mail/session.go",
-		"mail/sms.go", "mail/smtp.go", "mail/twilio.go", "mail/compose.go", "mail/mailbox.go", "mail/connect.go",
+		"provider/address.go", "provider/message.go", "provider/api.go", "provider/conn.go", "provider/sender.go", "render/render.go", "provider/resend.go", "provider/session.go",
+		"render/sms.go", "provider/smtp.go", "provider/twilio.go", "render/compose.go", "render/mailbox.go", "provider/connect.go",
 		"dispatch/worker/*.go", "dispatch/scheduler/*.go",
 	} {
 		files, err := filepath.Glob("../../" + pattern)

@@ -258,7 +258,7 @@ func TestRedactionKeepsWhatExplainsAReply(t *testing.T) {
 	} {
 		require.Equal(t, want, redact(reply, nil))
 	}
-	replies, err := os.ReadFile("../../mail/testdata/replies.txt")
+	replies, err := os.ReadFile("../../provider/testdata/replies.txt")
 	require.NoError(t, err)
 	words := strings.Fields(string(replies))
 	shown := slices.DeleteFunc(strings.Fields(redact(string(replies), nil)), func(w string) bool { return w == hidden })

@@ -13,7 +13,7 @@ import (
 	"mailproof/system/delivery/sendagain"
 	"mailproof/system/dispatch/dlq"
 	"mailproof/system/dispatch/sms"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // Tones of an answer, as the page's style.css names them.
@@ -232,7 +232,7 @@ func (m Facts) whyGivenUp() string {
 		return "Its phone number is malformed, so no provider was asked."
 	case m.HasMalformedRecipient():
 		return "Its address is malformed, so no server was asked."
-	case stageOf(m.LastError()) == mail.StageRender:
+	case stageOf(m.LastError()) == provider.StageRender:
 		return "It could not be put together, so no server was asked."
 	case n == 0 || m.Attempts[n-1].Number != m.Row.Attempts:
 		return "It could not be delivered."
@@ -254,12 +254,12 @@ func (m Facts) remedy() string {
 // HasMalformedRecipient reports that the message has failed for its address or number, and would fail again.
 func (m Facts) HasMalformedRecipient() bool {
 	r := m.Row
-	if r.Recipient == "" || stageOf(m.LastError()) != mail.StageRender {
+	if r.Recipient == "" || stageOf(m.LastError()) != provider.StageRender {
 		return false
 	}
-	_, err := mail.ParseAddress(address.Trim(r.Recipient))
+	_, err := provider.ParseAddress(address.Trim(r.Recipient))
 	if r.Channel == contract.SMS {
-		_, err = mail.ParseNumber(r.Recipient)
+		_, err = provider.ParseNumber(r.Recipient)
 	}
 	return err != nil
 }

@@ -13,8 +13,8 @@ import (
 	"mailproof/internal/plural"
 	"mailproof/system/delivery"
 	"mailproof/system/dispatch/failover"
-	"mailproof/system/mail"
 	"mailproof/system/platform/logging"
+	"mailproof/system/provider"
 )
 
 // The outcomes in table failed_attempts.
@@ -42,16 +42,16 @@ const sqlAttempts = `-- failed_attempts
 SELECT position, number, token, ended_at, provider, '', outcome, reply, counted FROM failed_attempts
 WHERE notification_id = $1 ORDER BY position`
 
-// stagePrefix is how package mail begins an error. A step says it in plain words.
+// stagePrefix is how package provider begins an error. A step says it in plain words.
 var stagePrefix = regexp.MustCompile(`(^|: )(?:transient|permanent|ambiguous|sender rejected) at ([a-z]+): `)
 
 // WithoutStage returns an error without its class and stage.
 func WithoutStage(text string) string { return stagePrefix.ReplaceAllString(text, "$1") }
 
 // stageOf is "" if the error names none.
-func stageOf(text string) mail.Stage {
+func stageOf(text string) provider.Stage {
 	if found := stagePrefix.FindStringSubmatch(text); found != nil {
-		return mail.Stage(found[2])
+		return provider.Stage(found[2])
 	}
 	return ""
 }
@@ -135,34 +135,34 @@ func follow(previous Attempt, provider string, at time.Time, sentence string) st
 	return Span(wait) + " later, " + strings.ToLower(sentence[:1]) + sentence[1:]
 }
 
-var stages = map[mail.Stage]string{
-	mail.StageConnect: "while connecting", mail.StageEHLO: "at the greeting", mail.StageSTARTTLS: "while starting encryption",
-	mail.StageAuth: "at the login", mail.StageMail: "at the step that names the sender", mail.StageRcpt: "at the step that names the recipient",
-	mail.StageData: "before the content", mail.StageBody: "during the content", mail.StageDot: "at the last step",
-	mail.StageResponse: "in its response", mail.StageRender: "before any connection",
+var stages = map[provider.Stage]string{
+	provider.StageConnect: "while connecting", provider.StageEHLO: "at the greeting", provider.StageSTARTTLS: "while starting encryption",
+	provider.StageAuth: "at the login", provider.StageMail: "at the step that names the sender", provider.StageRcpt: "at the step that names the recipient",
+	provider.StageData: "before the content", provider.StageBody: "during the content", provider.StageDot: "at the last step",
+	provider.StageResponse: "in its response", provider.StageRender: "before any connection",
 }
 
 func (a Attempt) describe() string {
-	provider := "the " + a.Provider + " provider"
-	where := strings.TrimRight(" "+stages[mail.Stage(a.Stage)], " ")
+	server := "the " + a.Provider + " provider"
+	where := strings.TrimRight(" "+stages[provider.Stage(a.Stage)], " ")
 	name := fmt.Sprint("Attempt ", a.Number)
 	switch {
 	case a.Outcome == interrupted:
-		return name + " was found interrupted: its process was killed or hung while sending to " + provider + ". It may have arrived."
+		return name + " was found interrupted: its process was killed or hung while sending to " + server + ". It may have arrived."
 	case a.Outcome == unconfirmed && strings.HasSuffix(a.Reply, "EOF"):
-		return name + " handed it to " + provider + ", but the connection closed before the reply. It may have arrived."
+		return name + " handed it to " + server + ", but the connection closed before the reply. It may have arrived."
 	case a.Outcome == unconfirmed:
-		return name + " handed it to " + provider + ", but no reply confirmed it. It may have arrived."
-	case a.Outcome == rejected && (a.Stage == "" || mail.Stage(a.Stage) == mail.StageRender):
+		return name + " handed it to " + server + ", but no reply confirmed it. It may have arrived."
+	case a.Outcome == rejected && (a.Stage == "" || provider.Stage(a.Stage) == provider.StageRender):
 		return name + " failed for good."
 	case a.Outcome == rejected:
-		return name + " was rejected for good by " + provider + where + "."
+		return name + " was rejected for good by " + server + where + "."
 	case a.Stage == "" && a.Counted: // the error is the service's own, or was erased
 		return name + " failed."
 	case a.Stage == "":
 		return "It was not sent this time. That does not count as an attempt of its own."
 	case a.Counted:
-		return name + " failed: " + provider + " did not accept it" + commaBefore(where) + "."
+		return name + " failed: " + server + " did not accept it" + commaBefore(where) + "."
 	}
 	return "The " + a.Provider + " provider did not accept it" + commaBefore(where) + ". That does not count as an attempt of its own."
 }

@@ -18,7 +18,7 @@ import (
 const eventDate = "2026-01-05T10:00:00Z"
 
 type event struct {
-	post   provider
+	post   webhookPoster
 	fields string
 }
 

@@ -33,7 +33,7 @@ func TestBothSecretsWorkDuringARotation(t *testing.T) {
 	m := f.sent("anna")
 	for secret, want := range map[string]int{newToken: http.StatusOK, testToken: http.StatusOK, "": http.StatusUnauthorized} {
 		assert.Equal(t, want, f.post("email", m.hardBounce(), basic(secret)), secret)
-		for i, post := range []provider{viaSES, viaPostmark, viaMailgun} {
+		for i, post := range []webhookPoster{viaSES, viaPostmark, viaMailgun} {
 			assert.Equal(t, want, post(f, m, `"event":"delivered"`, secret), fmt.Sprint(i, secret))
 		}
 	}

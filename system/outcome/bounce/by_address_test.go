@@ -37,7 +37,7 @@ func TestReportWithoutReferenceNeedsAnAuthenticBody(t *testing.T) {
 		return f.post("email", m.hardBounce(), basic(secret))
 	}
 	for i, c := range []struct {
-		post         provider
+		post         webhookPoster
 		fields, want string
 	}{
 		{viaSendGrid, `"event":"bounce","type":"bounce"`, "suppressed:bounced"},

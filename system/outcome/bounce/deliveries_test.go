@@ -44,7 +44,7 @@ func TestDeliveryOfEachProviderSettlesAnUnknownEmail(t *testing.T) {
 	f, otherApp := newFixture(t), newFixture(t)
 	otherApp.secret.Store(&secret{key: []byte("another")})
 	for i, c := range []struct {
-		post   provider
+		post   webhookPoster
 		fields string
 	}{
 		{viaSES, `"notificationType":"Delivery","delivery":{"recipients":["archive@shop.test","{to}"],"smtpResponse":"250 ok"}`},

@@ -41,7 +41,7 @@ func viaEmail(f *fixture, m message, report, _ string) int {
 	return f.post("email", multipartReport(report, part("message/rfc822", m.raw)), http.Header{})
 }
 
-var sources = map[string]provider{
+var sources = map[string]webhookPoster{
 	"email": viaEmail, "ses": viaSES, "sendgrid": viaSendGrid, "postmark": viaPostmark, "mailgun": viaMailgun, "resend": viaResend,
 }
 

@@ -30,7 +30,7 @@ func (f *fixture) marshal(value any) string {
 
 // A provider posts an event with these fields about an email. secret is right if it is testToken.
 // Each returns only those of the email's headers that the real one does.
-type provider func(f *fixture, m message, fields, secret string) int
+type webhookPoster func(f *fixture, m message, fields, secret string) int
 
 func (f *fixture) sesEvent(m message, fields string) string {
 	headers := []map[string]string{{"name": "Message-ID", "value": "<0100-1@email.amazonses.com>"}}
@@ -108,7 +108,7 @@ func TestProviders(t *testing.T) {
 	f, otherApp := newFixture(t), newFixture(t)
 	otherApp.secret.Store(&secret{key: []byte("another")}) // the databases of tests are copies of one
 	for i, c := range []struct {
-		post         provider
+		post         webhookPoster
 		fields, want string
 	}{
 		{viaSES, sesBounce("Permanent", "General", `,"action":"failed","status":"5.1.1","diagnosticCode":"smtp; 550 5.1.1 user unknown"`), hard},
@@ -187,7 +187,7 @@ func TestEachProviderInAnyOrder(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for i, c := range []struct {
-		post   provider
+		post   webhookPoster
 		events [3]string // soft, hard, complaint
 	}{
 		{viaSES, [3]string{sesBounce("Transient", "MailboxFull", ""), sesBounce("Permanent", "General", ""), `"eventType":"Complaint"`}},

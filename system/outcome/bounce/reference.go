@@ -14,7 +14,8 @@ import (
 	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
 	"mailproof/system/dispatch/worker"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
+	"mailproof/system/render"
 )
 
 // refHeader repeats the reference, for providers that replace the Message-ID.
@@ -91,13 +92,13 @@ func (s *Service) Load(ctx context.Context) error {
 }
 
 // Renderer is [worker.Renderer] for emails with a reference. [Service.Load] must succeed before the first one.
-func (s *Service) Renderer(render func(mail.Rendering) (mail.Message, error)) func(delivery.Row) ([]byte, error) {
-	without := worker.Renderer(render)
-	with := worker.Renderer(func(in mail.Rendering) (mail.Message, error) {
+func (s *Service) Renderer(renderIt func(render.Rendering) (provider.Message, error)) func(delivery.Row) ([]byte, error) {
+	without := worker.Renderer(renderIt)
+	with := worker.Renderer(func(in render.Rendering) (provider.Message, error) {
 		secret := s.secret.Load()
 		in.MessageID = secret.sign(in.DedupeKey, secret.tag(in.To))
 		in.TrackingHeaders = s.Settings.headers(in.MessageID)
-		return render(in)
+		return renderIt(in)
 	})
 	return func(row delivery.Row) ([]byte, error) {
 		if row.CreatedAt.Before(s.secret.Load().since) {

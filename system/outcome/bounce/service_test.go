@@ -29,11 +29,11 @@ import (
 	"mailproof/system/delivery/alerts"
 	deliverytables "mailproof/system/delivery/migrations"
 	"mailproof/system/delivery/suppressions"
-	"mailproof/system/mail"
 	"mailproof/system/outbox"
 	"mailproof/system/platform/httpserver"
 	"mailproof/system/platform/logging"
 	"mailproof/system/platform/metrics"
+	"mailproof/system/render"
 	"mailproof/system/wiring/migrations"
 )
 
@@ -62,7 +62,7 @@ type fixture struct {
 	t        *testing.T
 	url      string
 	sendGrid *ecdsa.PrivateKey
-	renderer *mail.Renderer
+	renderer *render.Renderer
 	seen     *observed
 }
 
@@ -109,7 +109,7 @@ func newFixture(t *testing.T, changes ...func(*Settings)) *fixture {
 	require.NoError(t, err)
 	public, err := x509.MarshalPKIXPublicKey(&f.sendGrid.PublicKey)
 	require.NoError(t, err)
-	f.renderer, err = mail.NewRenderer(mail.RendererConfig{From: "tickets@shop.test"})
+	f.renderer, err = render.NewRenderer(render.RendererConfig{From: "tickets@shop.test"})
 	require.NoError(t, err)
 	f.Service = &Service{
 		Settings: Settings{

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/system/mail"
 	"mailproof/system/platform/httpserver"
+	"mailproof/system/render"
 )
 
 // Settings are variables that notifyd and monolithd share.
@@ -29,7 +29,7 @@ func (s Settings) CheckBounces() (out []error) {
 			out = append(out, fmt.Errorf("%s: %w", name, err))
 		}
 	}
-	if name, address, err := mail.ParseFrom(s.BounceAddress); s.BounceAddress != "" && (err != nil || name != "" || address != s.BounceAddress) {
+	if name, address, err := render.ParseFrom(s.BounceAddress); s.BounceAddress != "" && (err != nil || name != "" || address != s.BounceAddress) {
 		check("BOUNCE_ADDRESS", fmt.Errorf("is %q, must be an address such as bounces@shop.test", s.BounceAddress))
 	}
 	check("EMAIL_WEBHOOK_PASSWORD", httpserver.CheckToken(s.EmailWebhookPassword))

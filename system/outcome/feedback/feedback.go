@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"mailproof/system/delivery"
-	"mailproof/system/mail/smtpreply"
+	"mailproof/system/provider/smtpreply"
 )
 
 // Kind of a report. The zero value changes nothing: an open, an automatic reply.

@@ -28,11 +28,11 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	deliverytables "mailproof/system/delivery/migrations"
-	"mailproof/system/mail"
 	"mailproof/system/outbox"
 	"mailproof/system/outcome/bounce"
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/pgsession"
+	"mailproof/system/render"
 	"mailproof/system/testkit/explaintest"
 	"mailproof/system/wiring/migrations"
 )
@@ -73,7 +73,7 @@ func newShop(t testing.TB) *shop {
 	s.Config = Config{Options: Options{Complete: true}, Messages: s, Timeout: 10 * time.Minute, Retention: retention, Log: slog.New(slog.DiscardHandler), Out: io.Discard}
 	s.Config = s.on(pool)
 	require.NoError(t, s.signer.Load(t.Context()))
-	renderer, err := mail.NewRenderer(mail.RendererConfig{From: "shop@shop.test"})
+	renderer, err := render.NewRenderer(render.RendererConfig{From: "shop@shop.test"})
 	require.NoError(t, err)
 	s.render = s.signer.Renderer(renderer.Render)
 	return s

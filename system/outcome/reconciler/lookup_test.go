@@ -16,7 +16,7 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // backlog is a store whose rows stay UNKNOWN, beside an endless list. Page n of the list has the email with the key n,
@@ -51,7 +51,7 @@ func (b *backlog) Add(_ context.Context, row delivery.Row) error {
 
 func (b *backlog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if id, ok := strings.CutPrefix(r.URL.Path, "/emails/"); ok {
-		_, _ = fmt.Fprintf(w, `{"id":%q,"tags":[{"name":%q,"value":%q}]}`, id, mail.ResendTagKey, mail.ResendTag(id))
+		_, _ = fmt.Fprintf(w, `{"id":%q,"tags":[{"name":%q,"value":%q}]}`, id, provider.ResendTagKey, provider.ResendTag(id))
 		return
 	}
 	b.pages.Add(1)

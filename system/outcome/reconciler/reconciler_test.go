@@ -22,9 +22,9 @@ import (
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
-	"mailproof/system/mail/mailtest"
 	"mailproof/system/platform/amqp"
+	"mailproof/system/provider"
+	"mailproof/system/provider/providertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -373,11 +373,11 @@ func TestFakesLogProvesWhatHappened(t *testing.T) {
 			srv, err := fake.Start(fake.Options{HTTPAddr: "127.0.0.1:0", Rules: []fake.Rule{c.rule.Rule()}})
 			require.NoError(t, err)
 			defer func() { require.NoError(t, srv.Close()) }()
-			s, err := mail.NewSMTPSender(mail.SMTPConfig{Addr: srv.Addr(), Names: []string{"x"}, SendTimeout: 2 * time.Second, DotTimeout: 2 * time.Second})
+			s, err := provider.NewSMTPSender(provider.SMTPConfig{Addr: srv.Addr(), Names: []string{"x"}, SendTimeout: 2 * time.Second, DotTimeout: 2 * time.Second})
 			require.NoError(t, err)
 			defer func() { require.NoError(t, s.Close()) }()
-			_, err = s.Send(t.Context(), mailtest.Mail("ticket:1"), nil)
-			var lost *mail.AmbiguousError
+			_, err = s.Send(t.Context(), providertest.Mail("ticket:1"), nil)
+			var lost *provider.AmbiguousError
 			require.ErrorAs(t, err, &lost)
 			l, err := NewHTTPLog(srv.URL()+"/log", true)
 			require.NoError(t, err)

@@ -16,19 +16,19 @@ import (
 	"mailproof/fakes/resendapi"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 func listOf(t *testing.T, url string) *ResendList {
 	t.Helper()
-	l := NewResendList(ResendListConfig{URL: url, APIKey: "re_1", UserAgent: "test", Tag: mail.ResendTagKey, ValueOf: mail.ResendTag, Interval: time.Microsecond})
+	l := NewResendList(ResendListConfig{URL: url, APIKey: "re_1", UserAgent: "test", Tag: provider.ResendTagKey, ValueOf: provider.ResendTag, Interval: time.Microsecond})
 	t.Cleanup(l.Close)
 	return l
 }
 
 func postMail(t *testing.T, api *resendapi.Server, key, to string) {
 	t.Helper()
-	body := fmt.Sprintf(`{"from":"a@shop.test","to":[%q],"subject":"s","text":"t","tags":[{"name":%q,"value":%q}]}`, to, mail.ResendTagKey, mail.ResendTag(key))
+	body := fmt.Sprintf(`{"from":"a@shop.test","to":[%q],"subject":"s","text":"t","tags":[{"name":%q,"value":%q}]}`, to, provider.ResendTagKey, provider.ResendTag(key))
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, api.URL+"/emails", strings.NewReader(body))
 	require.NoError(t, err)
 	req.Header.Set("Authorization", "Bearer re_1")
@@ -174,7 +174,7 @@ func TestProviderIsAskedSlowlyAndNotWhileItRefuses(t *testing.T) {
 		_, _ = fmt.Fprintf(w, `{"has_more":true,"data":[{"id":"1","to":["x@x.test"],"created_at":%q}]}`, noon.Format(time.RFC3339))
 	}))
 	defer srv.Close()
-	l := NewResendList(ResendListConfig{URL: srv.URL, Interval: 50 * time.Millisecond, ValueOf: mail.ResendTag})
+	l := NewResendList(ResendListConfig{URL: srv.URL, Interval: 50 * time.Millisecond, ValueOf: provider.ResendTag})
 	defer l.Close()
 	unknown := &many{rows: rows{now: noon}, left: 1000}
 	r := unknown.reconciler()
@@ -212,7 +212,7 @@ func TestListedEmailThatWasNotDelivered(t *testing.T) {
 			"/emails": fmt.Sprintf(`{"has_more":false,"data":[{"id":"2","to":["ann@x.test"],"created_at":%[1]q,"last_event":"bounced"},
 				{"id":"1","to":["ann@x.test"],"created_at":%[1]q,"last_event":%[2]q}]}`, now.Format(time.RFC3339), event),
 			"/emails/2": `{"id":"2"}`,
-			"/emails/1": fmt.Sprintf(`{"id":"1","tags":[{"name":%q,"value":%q}]}`, mail.ResendTagKey, mail.ResendTag("ticket:1")),
+			"/emails/1": fmt.Sprintf(`{"id":"1","tags":[{"name":%q,"value":%q}]}`, provider.ResendTagKey, provider.ResendTag("ticket:1")),
 		}
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = fmt.Fprint(w, answers[r.URL.Path]) }))
 		store, got := &rows{}, ""

@@ -15,7 +15,7 @@ import (
 
 	"mailproof/fakes/providers"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 const phone = "+447700900123"
@@ -41,7 +41,7 @@ func unknownSMS(text string) delivery.Row {
 func lookUp(t *testing.T, url string, later time.Duration, rows ...delivery.Row) (verdict, error) {
 	t.Helper()
 	bounds, store := Bounds{Lease: time.Minute}, smsRows{time.Now().Add(later), rows}
-	settings := mail.TwilioSettings{TwilioURL: url, TwilioAccountSID: "AC1", TwilioAuthToken: "token"}
+	settings := provider.TwilioSettings{TwilioURL: url, TwilioAccountSID: "AC1", TwilioAuthToken: "token"}
 	l := NewTwilioList(TwilioListConfig{
 		URL: settings.TwilioMessagesURL(), Authorization: settings.TwilioAuthorization(), Rows: store, Bounds: bounds, Retention: 24 * time.Hour,
 	})
@@ -80,9 +80,9 @@ func TestWhatTwiliosListProves(t *testing.T) {
 			t.Parallel()
 			srv := providers.NewTwilio(t, c.rules...)
 			rows := []delivery.Row{unknownSMS(text), unknownSMS(text)}
-			sender, err := mail.NewTwilioSender(mail.TwilioSettings{TwilioURL: srv.URL, TwilioAccountSID: "AC1", TwilioAuthToken: "token", TwilioFrom: "Shop"}, []string{"test"}, 0)
+			sender, err := provider.NewTwilioSender(provider.TwilioSettings{TwilioURL: srv.URL, TwilioAccountSID: "AC1", TwilioAuthToken: "token", TwilioFrom: "Shop"}, []string{"test"}, 0)
 			require.NoError(t, err)
-			sid, err := sender.Send(t.Context(), mail.Message{To: c.to, IdempotencyKey: "k", Bytes: []byte(c.body)}, nil)
+			sid, err := sender.Send(t.Context(), provider.Message{To: c.to, IdempotencyKey: "k", Bytes: []byte(c.body)}, nil)
 			require.NoError(t, err)
 			switch c.twin {
 			case delivery.Sent:

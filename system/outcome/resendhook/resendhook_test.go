@@ -21,7 +21,7 @@ import (
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // rows is a store in memory, and a counter.
@@ -135,7 +135,7 @@ func newBench(t *testing.T, rules ...resendapi.Builder) *bench {
 	_, rest, _ := strings.Cut(answer, `"signing_secret":"`)
 	secret, _, _ := strings.Cut(rest, `"`)
 	h, err := New(Config{
-		Secret: secret, Store: b.rows, Reports: b.rows, Tag: mail.ResendTagKey, KeyOf: mail.ResendTagged,
+		Secret: secret, Store: b.rows, Reports: b.rows, Tag: provider.ResendTagKey, KeyOf: provider.ResendTagged,
 		Count: b.rows, Log: slog.New(slog.DiscardHandler), Timeout: time.Minute,
 	})
 	require.NoError(t, err)
@@ -165,7 +165,7 @@ func (b *bench) call(path, body string, head ...string) string {
 func (b *bench) send(key, to string) {
 	b.t.Helper()
 	b.call("/emails", fmt.Sprintf(`{"from":"a@shop.test","to":[%q],"subject":"s","text":"t","tags":[{"name":%q,"value":%q}]}`,
-		to, mail.ResendTagKey, mail.ResendTag(key)), "Idempotency-Key", key)
+		to, provider.ResendTagKey, provider.ResendTag(key)), "Idempotency-Key", key)
 }
 
 // await shows the handler's results and the provider's deliveries if it fails.

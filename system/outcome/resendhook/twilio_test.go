@@ -19,7 +19,7 @@ import (
 	"mailproof/fakes/providers"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/mail"
+	"mailproof/system/provider"
 )
 
 // oneSMS is a store with the row "k", and the statement accepted_late.
@@ -46,7 +46,7 @@ func (c callback) answer(s oneSMS) int {
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("X-Twilio-Signature", providers.TwilioSignature(cmp.Or(c.token, "token"), cmp.Or(c.signedAt, public)+query(cmp.Or(c.key, "k")), form))
 	w := httptest.NewRecorder()
-	Twilio{AuthToken: "token", URL: public, KeyOf: mail.TwilioCallbackKey, Store: s, Reports: s, Count: s, Log: slog.New(slog.DiscardHandler), Timeout: time.Minute}.ServeHTTP(w, r)
+	Twilio{AuthToken: "token", URL: public, KeyOf: provider.TwilioCallbackKey, Store: s, Reports: s, Count: s, Log: slog.New(slog.DiscardHandler), Timeout: time.Minute}.ServeHTTP(w, r)
 	return w.Code
 }
 

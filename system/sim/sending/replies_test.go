@@ -30,7 +30,7 @@ var (
 
 const noSuchUser = "550 5.1.1 <{to}>: Recipient address rejected: User unknown in virtual mailbox table"
 
-// knownReplies must not be derived from the table of package mail, whose gaps they are meant to find.
+// knownReplies must not be derived from the table of package provider, whose gaps they are meant to find.
 var knownReplies = []reply{
 	// Postfix: smtpd.c, smtpd_check.c, smtpd_sasl_glue.c, milter8.c and cleanup_strerror.c.
 	{trouble, allStages, "421 4.3.2 All server ports are busy"},

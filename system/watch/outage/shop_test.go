@@ -127,7 +127,7 @@ func (s *shop) claim(id uuid.UUID) (token int64) {
 	return claim.Row.Token
 }
 
-// attempt ends with a reply of a class that package mail names, or is accepted with "".
+// attempt ends with a reply of a class that package provider names, or is accepted with "".
 func (s *shop) attempt(id uuid.UUID, reply string) {
 	s.t.Helper()
 	ctx, token := s.t.Context(), s.claim(id)

@@ -35,12 +35,12 @@ func main() {
 }
 `
 
-var file = ran.File{Path: "system/mail/main.go"}
+var file = ran.File{Path: "system/render/main.go"}
 
 func module(t *testing.T) ran.Source {
 	t.Helper()
 	root := t.TempDir()
-	require.NoError(t, os.MkdirAll(filepath.Join(root, "system/mail"), 0o755))
+	require.NoError(t, os.MkdirAll(filepath.Join(root, "system/render"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(root, "go.mod"), []byte("module mailproof\n\ngo 1.26\n"), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(root, file.Path), []byte(program), 0o644))
 	return ran.Source{Root: root, Files: []ran.File{file}}
@@ -95,7 +95,7 @@ func TestAChangeActsAndSaysWhenItsCodeWasNeeded(t *testing.T) {
 		}
 		b, err := c.Build(root, t.TempDir())
 		require.NoError(t, err)
-		build := exec.CommandContext(t.Context(), "go", "build", "-overlay="+b.Overlay, "-o", "service", "./system/mail")
+		build := exec.CommandContext(t.Context(), "go", "build", "-overlay="+b.Overlay, "-o", "service", "./system/render")
 		build.Dir = root
 		require.NoError(t, build.Run())
 		for needed, args := range [][]string{nil, {"makes an error"}} {

@@ -34,8 +34,8 @@ var countersSource []byte
 
 // emailPath are the folders that an email passes through, with all packages below them.
 var emailPath = []string{
-	"system/booking", "system/outbox", "system/intake", "system/delivery", "system/dispatch", "system/mail", "system/outcome",
-	"system/notifyd/lanes", "system/monolith",
+	"system/booking", "system/outbox", "system/intake", "system/delivery", "system/dispatch", "system/render", "system/provider",
+	"system/outcome", "system/notifyd/lanes", "system/monolith",
 	"system/platform/kafka", "system/platform/amqp", "system/platform/handover", "system/platform/keybatch", "system/platform/lockwait",
 }
 

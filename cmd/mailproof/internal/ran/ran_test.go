@@ -37,17 +37,17 @@ func main() {
 func TestAKilledProcessKeepsItsCountersAndProcessesAddUp(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
-	require.NoError(t, os.MkdirAll(filepath.Join(root, "system/mail"), 0o755))
+	require.NoError(t, os.MkdirAll(filepath.Join(root, "system/render"), 0o755))
 	for name, text := range map[string]string{
-		"go.mod": "module mailproof\n\ngo 1.26\n", "system/mail/a.go": program,
-		"system/mail/b.go": "package main\n\nfunc unused() {\n\tprintln()\n}\n", "system/mail/c.go": "package main\n",
+		"go.mod": "module mailproof\n\ngo 1.26\n", "system/render/a.go": program,
+		"system/render/b.go": "package main\n\nfunc unused() {\n\tprintln()\n}\n", "system/render/c.go": "package main\n",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o644))
 	}
-	source := Source{Root: root, Files: []File{{Path: "system/mail/a.go"}, {Path: "system/mail/b.go"}, {Path: "system/mail/c.go"}}}
+	source := Source{Root: root, Files: []File{{Path: "system/render/a.go"}, {Path: "system/render/b.go"}, {Path: "system/render/c.go"}}}
 	blocks, err := CountBlocks(t.Context(), source, t.TempDir())
 	require.NoError(t, err)
-	build := exec.CommandContext(t.Context(), "go", "build", "-overlay="+blocks.Overlay, "-o", "service", "./system/mail")
+	build := exec.CommandContext(t.Context(), "go", "build", "-overlay="+blocks.Overlay, "-o", "service", "./system/render")
 	build.Dir = root
 	_, err = output(build)
 	require.NoError(t, err)
@@ -61,12 +61,12 @@ func TestAKilledProcessKeepsItsCountersAndProcessesAddUp(t *testing.T) {
 
 	code, profile, err := blocks.Report()
 	require.NoError(t, err)
-	require.Equal(t, []summary.CodePackage{{Name: "system/mail", OnPath: true, Statements: 6, Ran: 3, NotRun: []summary.Branch{
-		{File: "system/mail/a.go", Line: 14, Func: "main", Text: `case "never":`, Statements: 2},
-		{File: "system/mail/b.go", Line: 3, Func: "unused", Text: "func unused() {", Statements: 1},
+	require.Equal(t, []summary.CodePackage{{Name: "system/render", OnPath: true, Statements: 6, Ran: 3, NotRun: []summary.Branch{
+		{File: "system/render/a.go", Line: 14, Func: "main", Text: `case "never":`, Statements: 2},
+		{File: "system/render/b.go", Line: 3, Func: "unused", Text: "func unused() {", Statements: 1},
 	}}}, code.Packages)
 	// The profile keeps the positions of "go tool cover", which leave out the braces.
-	require.Contains(t, string(profile), "mailproof/system/mail/b.go:4.2,5.1 1 0\n")
+	require.Contains(t, string(profile), "mailproof/system/render/b.go:4.2,5.1 1 0\n")
 }
 
 // A folder that has moved would drop out of the share without a word.
