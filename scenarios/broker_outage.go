@@ -3,6 +3,7 @@ package scenarios
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,20 +38,26 @@ const (
 // Then the whole backlog is sent at once, and the mail API answers 429. Nobody repairs anything: the
 // backlog drains as the API allows, tickets first, and expired marketing is not sent.
 func brokerOutage() runner.Scenario {
-	s := runner.Scenario{
-		Name:               "broker-outage",
-		Title:              "RabbitMQ fails at peak; the backlog drains under 429, tickets first, expired marketing is not sent",
-		Proves:             []string{"CASE-2", "OB-10", "OB-11", "M6-01", "M6-17"},
-		Variants:           []runner.Variant{runner.IdempotentHTTP()},
+	return runner.Scenario{
+		Name:      "broker-outage",
+		Title:     "RabbitMQ fails at peak; the backlog drains under 429, tickets first, expired marketing is not sent",
+		Proves:    []string{"CASE-2", "OB-10", "OB-11", "M6-01", "M6-17"},
+		Variants:  []runner.Variant{runner.IdempotentHTTP()},
+		Setup:     brokerOutageSetup,
+		Expect:    120 * time.Second,
+		Exclusive: true,
+	}
+}
+
+func brokerOutageSetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums:           evidence.Minimums{Confirmed: 500, Faults: 3},
-		Checks:             append(infraChecks(), "throttle-is-honoured", "expiry-is-honoured", "outage-backlog", "urgent-first", "expired-not-sent"),
+		Checks:             slices.Concat(runner.EveryEmail(), infraChecks(), []string{"throttle-is-honoured", "expiry-is-honoured", "outage-backlog", "urgent-first", "expired-not-sent"}),
 		System:             runner.FastSystem(),
 		Load:               runner.Load{Baseline: 20, Bookings: 4000, PerSecond: bookingRate, UntilFaultsEnd: true},
 		FaultNames:         []string{faults.ThrottleName, faults.CampaignsName, faults.MajorityKilledName},
 		FaultsUntilSettled: true,
 		Quiesce:            4 * time.Minute,
-		Expect:             120 * time.Second,
-		Exclusive:          true,
 	}
 	s.System.RetryDelays = []time.Duration{time.Second, throttleWindow, 2 * throttleWindow}
 	// Longer than marketing waits for its turn.
@@ -65,7 +72,7 @@ func brokerOutage() runner.Scenario {
 	s.Faults = func(env *runner.Env) []faults.Fault {
 		w := newWaiting(env)
 		all := []faults.Fault{faults.Throttle(env.Mail, throttleLimit, throttleWindow), w}
-		return append(all, outagesInTurn(env, env.Outage(faults.MajorityKilledName, faults.Params{Until: w.meanwhile}))...)
+		return append(all, env.InTurn(env.Outage(faults.MajorityKilledName, faults.Params{Until: w.meanwhile}))...)
 	}
 	return s
 }
@@ -111,7 +118,7 @@ func (w *waiting) handOver(ctx context.Context, m *runner.Marketing, expires tim
 }
 
 // meanwhile submits the second campaign during the outage; the call returns only once RabbitMQ is
-// available again. It waits until that campaign has expired and enough tickets wait, or for goneBound.
+// available again. It waits until that campaign has expired and enough tickets wait, or for runner.MaxNodeLoss.
 func (w *waiting) meanwhile(ctx context.Context) error {
 	expires := time.Now().Add(staleAfter)
 	if w.askStale != nil {
@@ -122,7 +129,7 @@ func (w *waiting) meanwhile(ctx context.Context) error {
 			w.failed = err
 		})
 	}
-	end := time.Now().Add(goneBound)
+	end := time.Now().Add(runner.MaxNodeLoss)
 	return infra.Until(ctx, runner.PollEvery, func() (bool, error) {
 		return time.Now().After(end) || time.Now().After(expires) && w.piledUp(ctx), nil
 	})

@@ -37,11 +37,18 @@ const (
 // while the mail service is killed. Some readers do not exist, others are accepted later. Each reader
 // has one row and at most one email, and none is lost.
 func campaignIntake() runner.Scenario {
-	s := runner.Scenario{
+	return runner.Scenario{
 		Name:     "campaign-intake",
 		Title:    "two callers hand one campaign over while notifyd is killed",
 		Proves:   []string{"AC3", "M6-01", "M6-16", "C-14"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    campaignIntakeSetup,
+		Expect:   55 * time.Second,
+	}
+}
+
+func campaignIntakeSetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums: evidence.Minimums{Confirmed: 500, Faults: 3},
 		Checks:   append(runner.EveryEmail(), scenariocheck.EveryReader, "calls-are-cut-off"),
 		System:   runner.FastSystem(),
@@ -50,7 +57,6 @@ func campaignIntake() runner.Scenario {
 		FaultsUntilSettled: true,
 		FaultNames:         []string{"refusals", "kill-at-random", faultTwoCallers},
 		Quiesce:            2 * time.Minute,
-		Expect:             55 * time.Second,
 	}
 	// A campaign's backlog lasts for longer than a ticket's.
 	s.System.SweepGrace = time.Minute
@@ -59,8 +65,10 @@ func campaignIntake() runner.Scenario {
 	// service compares dead letters and rows.
 	s.System.DLQSyncEvery = time.Second
 	s.Faults = func(env *runner.Env) []faults.Fault {
-		kills := faults.NewKillAtRandom(env.Process("notifyd-1"), drawGaps(env.Rand("kills"), campaignKills, 2*time.Second, 5*time.Second), new(sync.Mutex))
-		return []faults.Fault{refusalsOf(env, readerResponses()), kills, newTwoCallers(env)}
+		kills := env.Outage("kill-at-random", faults.Params{Times: campaignKills})
+		kills.Pause = faults.Gaps(env.Rand("kills"), 2*time.Second, 5*time.Second)
+		kills.Prepare = faults.For(kills.Pause())
+		return []faults.Fault{refusalsOf(env, readerResponses()), faults.Sequence(evidence.Now, nil, kills)[0], newTwoCallers(env)}
 	}
 	return s
 }

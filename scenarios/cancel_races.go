@@ -18,19 +18,25 @@ import (
 // their email is sent. Messages come in every way, and some cancellations fail or are parked.
 // Whether each was honoured is for the checks of every scenario (C-12).
 func cancelRaces() runner.Scenario {
-	s := runner.Scenario{
-		Name:       "cancel-races",
-		Title:      "customers cancel and reopen at every moment of their email's life",
-		Proves:     []string{"C-01", "C-06", "C-07", "C-08", "C-09", "C-10", "C-12", "A2-14", "LAB-C1", "LAB-C2", "LAB-FLAG", "LAB-TOMB", "TRAP-C2-1", "TRAP-C2-2", "TRAP-C2-3", "TRAP-C2-4", "TRAP-C2-6", "TRAP-C2-7"},
-		Variants:   []runner.Variant{runner.AtLeastOnce()},
+	return runner.Scenario{
+		Name:      "cancel-races",
+		Title:     "customers cancel and reopen at every moment of their email's life",
+		Proves:    []string{"C-01", "C-06", "C-07", "C-08", "C-09", "C-10", "C-12", "A2-14", "LAB-C1", "LAB-C2", "LAB-FLAG", "LAB-TOMB", "TRAP-C2-1", "TRAP-C2-2", "TRAP-C2-3", "TRAP-C2-4", "TRAP-C2-6", "TRAP-C2-7"},
+		Variants:  []runner.Variant{runner.AtLeastOnce()},
+		Setup:     cancelRacesSetup,
+		Expect:    45 * time.Second,
+		RunsEarly: true,
+	}
+}
+
+func cancelRacesSetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 500, Faults: 2},
 		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", scenariocheck.CancelsMeetSends),
 		System:     runner.FastSystem(),
 		Load:       runner.Load{Baseline: 20, Bookings: 500, PerSecond: 25},
 		FaultNames: []string{"replies-late", faultCancelRejected},
 		Quiesce:    90 * time.Second,
-		Expect:     45 * time.Second,
-		RunsEarly:  true,
 		Adjust: func(p *runner.Plan, r *rand.Rand) {
 			for i := range p.DuringFaults {
 				if kind := i % 5; kind < 2 { // slow to be accepted, slow to be rejected temporarily

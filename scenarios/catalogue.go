@@ -34,8 +34,8 @@ func All(d Draw) []runner.Scenario {
 		reconcileLog(),
 		reconcilePostfixLog(),
 		reconcileWebhook(),
-		withSMS(killMidSend(), 3, responses.LateBeforeNumber, responses.LateAfterNumber),
-		withSMS(duplicateEvents(), 12, responses.AcceptedNumber),
+		changed(killMidSend(), withLateSMS),
+		duplicateEvents(),
 		withSMS(smtpRejectsAll(d), 12, responses.FailsAlwaysNumber),
 		smtpRefusesConnections(),
 		expiredLease(),
@@ -228,4 +228,15 @@ func kept() (all []runner.Scenario) {
 // NewEvaluator returns the evaluator for saved runs of the catalogue's scenarios.
 func NewEvaluator() runner.Evaluator {
 	return runner.Evaluator{Scenarios: All(Draw{})}
+}
+
+// changed returns a scenario whose schedules have a change.
+func changed(s runner.Scenario, change func(*runner.Schedule)) runner.Scenario {
+	draw := s.Schedule
+	s.Schedule = func(v runner.Variant, seed uint64) runner.Schedule {
+		schedule := draw(v, seed)
+		change(&schedule)
+		return schedule
+	}
+	return s
 }

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +18,7 @@ func TestScenariosTakeTheirFaultsFromTheCatalogue(t *testing.T) {
 	t.Parallel()
 	used := map[string]bool{}
 	for _, s := range All(Draw{}) {
-		for _, name := range s.FaultNames {
+		for _, name := range faultNamesOf(s) {
 			used[name] = true
 			if _, ok := faults.Find(faults.BuiltIn, name); !ok {
 				// Crash points and experiments are lists of their own, and state their harm themselves.
@@ -37,37 +38,59 @@ func TestScenariosAreWellFormed(t *testing.T) {
 		for _, s := range All(Draw{RealDelays: real}) {
 			require.False(t, seen[s.Name], "%s stands twice", s.Name)
 			seen[s.Name] = true
-			if strings.HasPrefix(s.Name, "schedule-") || s.Name == reconcilePostfixLog().Name {
-				continue // a schedule with a list of customers, as the search runs it
-			}
-			customers := s.Load.Baseline + s.Load.Bookings
-			if s.Name == wholeFloodName || s.Name == idempotentAPIName { // its schedule has them
-				s = s.For(s.Variants[0], 1)
-				s.FaultNames = slices.DeleteFunc(s.FaultNames, func(name string) bool { return name == faults.FloodName })
-				var plan runner.Plan
-				s.Adjust(&plan, nil)
-				customers = len(plan.DuringFaults)
-			}
-			require.GreaterOrEqual(t, customers, s.Minimums.Confirmed, s.Name)
-			if s.FaultsOf == nil {
-				least := 300 // 15 emails lie above a P95, 100 are every third
-				if strings.Contains(s.Name, limitsName) {
-					least = scenariocheck.FloodSamples // the limit allows five tickets a second at most
-				}
-				if s.Name == cancelInOutage().Name {
-					least = outageCustomers // a single email decides, and no P95
-				}
-				require.GreaterOrEqual(t, s.Minimums.Confirmed, least, s.Name)
-				require.GreaterOrEqual(t, s.Minimums.Faults, len(s.FaultNames), "%s: at least one of each", s.Name)
-			} else {
-				// Few emails at each of many places: what counts is that each was struck.
-				require.GreaterOrEqual(t, s.Minimums.Confirmed, s.Load.Baseline, s.Name)
-			}
-			require.Greater(t, s.System.Lease, s.System.SendDeadline, s.Name)
+			require.NotEqual(t, s.Schedule == nil, s.Setup == nil, "%s needs one of Schedule and Setup", s.Name)
 			require.NotZero(t, s.Expect, s.Name)
-			require.Len(t, s.System.RetryDelays, s.System.MaxAttempts-1, "%s: N attempts have N-1 delays between them", s.Name)
+			if strings.HasPrefix(s.Name, "schedule-") {
+				continue // as the search has drawn it
+			}
+			for _, v := range s.Variants {
+				setup := s.For(v, 1)
+				require.GreaterOrEqual(t, setup.Minimums.Confirmed, leastConfirmed(s, setup), s.Name)
+				if !setup.Load.UntilFaultsEnd { // else they come until the minimum is reached
+					require.GreaterOrEqual(t, customersOf(t, s, setup), setup.Minimums.Confirmed, s.Name)
+				}
+				names := setup.FaultNames
+				if setup.Schedule != nil { // whose campaign is no entry of its faults
+					names = slices.DeleteFunc(names, func(name string) bool { return name == faults.FloodName })
+				}
+				require.GreaterOrEqual(t, setup.Minimums.Faults, len(names), "%s: at least one of each", s.Name)
+				require.Greater(t, setup.System.Lease, setup.System.SendDeadline, s.Name)
+				require.Len(t, setup.System.RetryDelays, setup.System.MaxAttempts-1, "%s: N attempts have N-1 delays between them", s.Name)
+			}
 		}
 	}
+}
+
+// leastConfirmed is the lowest minimum that a scenario may have.
+func leastConfirmed(s runner.Scenario, setup runner.Setup) int {
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(s.Name, prefix) }
+	switch {
+	case slices.ContainsFunc([]string{"crash-", "failover-", "handover", "recovery"}, hasPrefix):
+		return setup.Load.Baseline // few emails at each of many places: what counts is that each was struck
+	case strings.Contains(s.Name, limitsName):
+		return scenariocheck.FloodSamples // the limit allows five tickets a second at most
+	case s.Name == cancelInOutage().Name:
+		return outageCustomers // a single email decides, and no P95
+	case setup.Schedule != nil && len(setup.Schedule.Notifications) > 0, s.Name == reconcilePostfixLog().Name:
+		return 1 // a schedule as the search runs it
+	}
+	return 300 // 15 emails lie above a P95, 100 are every third
+}
+
+func customersOf(t *testing.T, s runner.Scenario, setup runner.Setup) int {
+	plan := mustPlan(t, 1, s.Name, setup.Load)
+	if setup.Adjust != nil {
+		setup.Adjust(&plan, runner.NewRand(1, s.Name, "adjust"))
+	}
+	return len(plan.Baseline) + len(plan.DuringFaults)
+}
+
+// faultNamesOf returns the faults of all variants under one seed.
+func faultNamesOf(s runner.Scenario) (names []string) {
+	for _, v := range s.Variants {
+		names = append(names, s.For(v, 1).FaultNames...)
+	}
+	return names
 }
 
 func TestSelect(t *testing.T) {
@@ -132,5 +155,26 @@ func TestAMistypedScenarioGetsTheNearestNames(t *testing.T) {
 		_, err := Select(all, []string{given})
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "dlq-replay")
+	}
+}
+
+func TestSchedulesAreDrawnFromTheSeedAndRunFromTheirFiles(t *testing.T) {
+	t.Parallel()
+	for _, s := range All(Draw{}) {
+		if s.Schedule == nil {
+			continue
+		}
+		for _, v := range s.Variants {
+			schedule := s.Schedule(v, 7)
+			require.Equal(t, schedule, s.Schedule(v, 7), s.Name)
+			require.Empty(t, schedule.Warnings(), s.Name)
+			require.Equal(t, schedule.Exclusive(), s.Exclusive, "%s: it must be exclusive if it stops a server", s.Name)
+
+			dir := t.TempDir()
+			require.NoError(t, s.For(v, 7).SaveSchedule(dir))
+			saved, err := runner.LoadSchedule(filepath.Join(dir, runner.ScheduleFile))
+			require.NoError(t, err, s.Name)
+			require.Equal(t, schedule, saved, s.Name)
+		}
 	}
 }

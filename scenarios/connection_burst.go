@@ -23,11 +23,18 @@ const (
 // connectionBurst lets the ticket lanes grow into the mail server's connection limit, while a login code
 // is requested each second. OverLimit is a value of the fake's option of that name.
 func connectionBurst(overLimit, what string) runner.Scenario {
-	s := runner.Scenario{
+	return runner.Scenario{
 		Name:     limitsName + "-" + overLimit,
 		Title:    fmt.Sprintf("a burst of tickets and some login codes meet a mail server that serves %d connections, and %s", burstConnections, what),
 		Proves:   []string{"AC6", "OB-10"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    func(runner.Variant, uint64) runner.Setup { return connectionBurstSetup(overLimit) },
+		Expect:   45 * time.Second,
+	}
+}
+
+func connectionBurstSetup(overLimit string) runner.Setup {
+	s := runner.Setup{
 		Minimums: evidence.Minimums{Confirmed: burstTickets, Faults: 1},
 		Checks:   append(runner.EveryEmail(), scenariocheck.LimitCostsNothing, scenariocheck.UrgentUnderLimit),
 		System:   runner.NotifydDefaults(),
@@ -44,7 +51,6 @@ func connectionBurst(overLimit, what string) runner.Scenario {
 			return []faults.Fault{permanentLimit{faults.ProviderLimit(faults.ProviderConnections, env.Mail)}}
 		},
 		Quiesce: 4 * time.Minute,
-		Expect:  45 * time.Second,
 	}
 	s.System.MailServices, s.System.OwnTemplates = 2, true
 	s.System.Connections, s.System.OverLimit, s.System.ServiceTime = burstConnections, overLimit, burstServiceTime

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -48,53 +47,82 @@ func crashes(d Draw) []runner.Scenario {
 	}
 	all := make([]runner.Scenario, 0, len(groups))
 	for _, g := range groups {
-		s := crash("crash-"+g.name, g.title, g.proves)
-		s.OnDemand, s.System.OwnTemplates = true, g.name == groupRequest
-		s.Cost = runner.BaseCost // a few customers for each cell, and then it waits for a lease
-		if g.name == "reconciler" {
-			s.System.ReconcileEvery = 300 * time.Millisecond
-			// An abandoned session ends within seconds and is logged immediately. After that, a missing
-			// entry proves that the email was not sent.
-			s.System.Env = maps.Clone(s.System.Env)
-			s.System.Env["NOTIFYD_SERVER_SESSION"], s.System.Env["NOTIFYD_PROVIDER_PROCESSING"] = "4s", "1s"
-		}
 		points := slices.DeleteFunc(CrashPoints(), func(p CrashPoint) bool { return p.Group != g.name })
-		all = append(all, withPoints(s, points, d.CrashCell))
+		s := crash("crash-"+g.name, g.title, g.proves, points, d.CrashCell)
+		s.OnDemand = true
+		s.Cost = runner.BaseCost // a few customers for each cell, and then it waits for a lease
+		all = append(all, s.With(func(s *runner.Setup) { addCrashGroup(&s.System, g.name) }))
 	}
 	return all
 }
 
+// addCrashGroup switches on the part of the system in which a group of crash points lies.
+func addCrashGroup(system *runner.System, group string) {
+	system.OwnTemplates = group == groupRequest
+	if group == "reconciler" {
+		system.ReconcileEvery = 300 * time.Millisecond
+		// An abandoned session ends within seconds and is logged immediately. After that, a missing
+		// entry proves that the email was not sent.
+		system.Env["NOTIFYD_SERVER_SESSION"] = "4s"
+		system.Env["NOTIFYD_PROVIDER_PROCESSING"] = "1s"
+	}
+}
+
 const crashTitle = "killed, or paused past its lease, at every crash point: "
 
-func crash(name, title string, proves []string) runner.Scenario {
+// crash returns the scenario of some points. want chooses their cells; nil: all.
+func crash(name, title string, proves []string, points []CrashPoint, want func(policy string, p CrashPoint, act string) bool) runner.Scenario {
+	chosen := func(v runner.Variant) (all []*crashCase) {
+		for _, p := range points {
+			for _, act := range []string{actKill, actPause} {
+				isWanted := want == nil || want(v.Policy, p, act)
+				if p.under(v.Policy) && isWanted {
+					all = append(all, &crashCase{Task: faults.NewTask(), point: p, act: act})
+				}
+			}
+		}
+		return all
+	}
+	variants := []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce(), runner.Idempotent()}
 	return runner.Scenario{
 		Name:     name,
 		Title:    crashTitle + title,
 		Proves:   proves,
-		Variants: []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce(), runner.Idempotent()},
-		// The minimum of faults is set per variant, from FaultsOf.
-		Minimums: evidence.Minimums{Confirmed: 10},
+		Variants: slices.DeleteFunc(variants, func(v runner.Variant) bool { return len(chosen(v)) == 0 }),
+		Setup:    func(v runner.Variant, _ uint64) runner.Setup { return crashSetup(chosen(v)) },
+		Expect:   80 * time.Second,
+	}
+}
+
+func crashSetup(cases []*crashCase) runner.Setup {
+	s := runner.Setup{
+		Minimums: evidence.Minimums{Confirmed: 10, Faults: len(cases)},
 		// The crash table states what must become of each email.
-		Undelivered:  func(runner.Variant, runner.Plan) int { return math.MaxInt32 },
+		Undelivered:  func(runner.Plan) int { return math.MaxInt32 },
 		Checks:       append(runner.EveryEmailWithEarlySweeper(), "cancel-is-honoured"),
 		System:       crashSystem(),
 		Load:         runner.Load{Baseline: 10, PerSecond: 20},
+		Faults:       func(env *runner.Env) []faults.Fault { return crashFaults(env, cases) },
 		Quiesce:      90 * time.Second,
 		FaultTimeout: 20 * time.Minute,
-		Expect:       80 * time.Second,
 	}
+	for _, c := range cases {
+		s.FaultNames = append(s.FaultNames, c.Name())
+	}
+	return s
 }
 
 // crashSample is a line of the table for each kind of process, for every run.
 func crashSample() runner.Scenario {
-	s := crash("crash-sample", "one of each kind of process", []string{"AC3", "M6-16", "A2-08", "A2-10"})
-	s.Variants = []runner.Variant{runner.AtLeastOnce()}
-	s.Expect = 100 * time.Second
 	short := []string{
 		"booking.after-commit", "outbox.before-mark@bookingd", "bridge.after-publish", "worker.after-claim",
 		"worker.after-250", "dlq.after-publish+refused", "mailevents.after-write",
 	}
-	return withPoints(s, slices.DeleteFunc(CrashPoints(), func(p CrashPoint) bool { return !slices.Contains(short, p.ID()) }), nil)
+	points := slices.DeleteFunc(CrashPoints(), func(p CrashPoint) bool { return !slices.Contains(short, p.ID()) })
+	s := crash("crash-sample", "one of each kind of process", []string{"AC3", "M6-16", "A2-08", "A2-10"}, points, nil)
+	s.Variants = []runner.Variant{runner.AtLeastOnce()}
+	s.Expect = 100 * time.Second
+	return s
 }
 
 func crashSystem() runner.System {
@@ -110,35 +138,6 @@ func crashSystem() runner.System {
 		// With a small prefetch, a paused process takes few wake-up messages, so most reach the running one.
 		"NOTIFYD_TICKET_CONSUMERS": "3", "NOTIFYD_TICKET_PREFETCH": "1", "NOTIFYD_MARKETING_PREFETCH": "1",
 	}
-	return s
-}
-
-// withPoints gives the scenario its points, of which want chooses cells; nil: all.
-func withPoints(s runner.Scenario, points []CrashPoint, want func(policy string, p CrashPoint, act string) bool) runner.Scenario {
-	if want == nil {
-		want = func(string, CrashPoint, string) bool { return true }
-	}
-	chosen := func(policy string) (all []*crashCase) {
-		for _, p := range points {
-			for _, act := range []string{actKill, actPause} {
-				if p.under(policy) && want(policy, p, act) {
-					all = append(all, &crashCase{Task: faults.NewTask(), point: p, act: act})
-				}
-			}
-		}
-		return all
-	}
-	s.FaultsOf = func(v runner.Variant) (names []string) {
-		for _, k := range chosen(v.Policy) {
-			names = append(names, k.Name())
-		}
-		return names
-	}
-	s.Variants = slices.DeleteFunc(s.Variants, func(v runner.Variant) bool { return len(s.FaultsOf(v)) == 0 })
-	for _, v := range s.Variants {
-		s.FaultNames = append(s.FaultNames, s.FaultsOf(v)...)
-	}
-	s.Faults = func(env *runner.Env) []faults.Fault { return crashFaults(env, chosen(env.Variant.Policy)) }
 	return s
 }
 

@@ -139,12 +139,12 @@ func TestCrashPointsHaveNamesOfTheirOwn(t *testing.T) {
 		ran := false
 		for _, s := range crashes(Draw{}) {
 			for _, v := range s.Variants {
-				ran = ran || slices.Contains(s.FaultsOf(v), faultOf(p, actKill)) && slices.Contains(s.FaultsOf(v), faultOf(p, actPause))
+				ran = ran || slices.Contains(s.For(v, 1).FaultNames, faultOf(p, actKill)) && slices.Contains(s.For(v, 1).FaultNames, faultOf(p, actPause))
 			}
 		}
 		require.Truef(t, ran, "no scenario runs %s", p.ID())
 	}
-	require.Len(t, crashSample().FaultNames, 14, "a point of crash-sample has another name now")
+	require.Len(t, crashSample().Sample().FaultNames, 14, "a point of crash-sample has another name now")
 }
 
 // R13: a release build does not even hold the names of the crash points, and a

@@ -14,9 +14,9 @@ func TestScenariosOfRefusalsHaveTheDefaultDeadlineAndLease(t *testing.T) {
 	t.Parallel()
 	defaults := runner.NotifydDefaults()
 	for _, s := range []runner.Scenario{smtpRejectsAll(Draw{}), smtpRejectsAll(Draw{RealDelays: true}), permanentErrors()} {
-		require.Equal(t, defaults.SendDeadline, s.System.SendDeadline, s.Name)
-		require.Equal(t, defaults.Lease, s.System.Lease, s.Name)
-		require.Greater(t, s.Quiesce, max(s.System.SweepGrace, 2*s.System.Lease), "%s: a stuck email must fail it", s.Name)
+		require.Equal(t, defaults.SendDeadline, s.Sample().System.SendDeadline, s.Name)
+		require.Equal(t, defaults.Lease, s.Sample().System.Lease, s.Name)
+		require.Greater(t, s.Sample().Quiesce, max(s.Sample().System.SweepGrace, 2*s.Sample().System.Lease), "%s: a stuck email must fail it", s.Name)
 	}
 }
 
@@ -26,9 +26,9 @@ func TestLeaseLeavesTimeForTheOutcome(t *testing.T) {
 	t.Parallel()
 	const slowestWrite = 6 * time.Second // measured beside a load of 60
 	for _, s := range All(Draw{}) {
-		if s.System.SweepGrace < s.System.SendDeadline {
+		if s.Sample().System.SweepGrace < s.Sample().System.SendDeadline {
 			continue // it is about leases that are over
 		}
-		require.Greater(t, s.System.Lease-s.System.SendDeadline, slowestWrite, s.Name)
+		require.Greater(t, s.Sample().System.Lease-s.Sample().System.SendDeadline, slowestWrite, s.Name)
 	}
 }

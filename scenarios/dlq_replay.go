@@ -21,19 +21,25 @@ import (
 // mail server works again, three operators replay all emails at the same moment, and a fourth one
 // afterwards (AC7). Each email is delivered once.
 func dlqReplay() runner.Scenario {
-	s := runner.Scenario{
-		Name:       "dlq-replay",
-		Title:      "every email is DEAD; the mail server works again, and four operators replay them",
-		Proves:     []string{"AC7", "M6-04", "M6-14", "TRAP-M6-10", "CASE-5"},
-		Variants:   []runner.Variant{runner.AtLeastOnce()},
+	return runner.Scenario{
+		Name:     "dlq-replay",
+		Title:    "every email is DEAD; the mail server works again, and four operators replay them",
+		Proves:   []string{"AC7", "M6-04", "M6-14", "TRAP-M6-10", "CASE-5"},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    dlqReplaySetup,
+		Expect:   25 * time.Second,
+		Alone:    true, // the replays are a burst that has a time limit
+	}
+}
+
+func dlqReplaySetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:     runner.EveryEmail(),
 		System:     runner.FastSystem(),
 		Load:       runner.Load{Baseline: 20, Bookings: 320, PerSecond: 40},
 		FaultNames: []string{faultReplays},
 		Quiesce:    90 * time.Second,
-		Expect:     25 * time.Second,
-		Alone:      true, // the replays are a burst that has a time limit
 	}
 	s.System.MaxAttempts, s.System.RetryDelays = 2, []time.Duration{time.Second}
 	// A replay can miss a dead letter that a worker or another replay is handling. The service

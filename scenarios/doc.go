@@ -1,7 +1,8 @@
 // Package scenarios lists the ways in which the harness breaks the notification system, and decides the gate.
 //
-// Each scenario is a [runner.Scenario], which says what is broken and what must hold. Package runner runs it,
-// and the packages verify and scenariocheck have its checks.
+// Each scenario is a [runner.Scenario]: a name, its variants, and a function that returns a [runner.Schedule], like any
+// that a user writes. One that builds faults of its own, as crash points, upgrades and recovery do, returns a
+// [runner.Setup] instead. Package runner runs both, and the packages verify and scenariocheck have their checks.
 // A scenario, or a family of them, has a file of its name and one line in [All]. Start with
 // mail_server_down.go, which is short, or with whole_flood.go, the combined test. The other files are:
 //

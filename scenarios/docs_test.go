@@ -55,12 +55,12 @@ func TestDocsListEveryScenario(t *testing.T) {
 		for _, v := range s.Variants {
 			variants = append(variants, v.Name())
 		}
-		if s.OnDemand && s.System.CrashPoints {
-			settings := assignments(s.System.Env)
+		if setup := s.Sample(); s.OnDemand && setup.System.CrashPoints {
+			settings := assignments(setup.System.Env)
 			require.Subset(t, settings, crashSettings, s.Name)
 			settings = slices.DeleteFunc(settings, func(setting string) bool { return slices.Contains(crashSettings, setting) })
 			_, part, _ := strings.Cut(s.Title, ": ")
-			crashes += docgen.Row(docgen.Code(s.Name), part, docgen.Code(variants...), docgen.Code(furtherChecks(s.Checks)...), docgen.Code(settings...))
+			crashes += docgen.Row(docgen.Code(s.Name), part, docgen.Code(variants...), docgen.Code(furtherChecks(setup.Checks)...), docgen.Code(settings...))
 			continue
 		}
 		text += fmt.Sprintf("\n## %s\n\n> %s\n\n", s.Name, s.Title)
@@ -154,23 +154,25 @@ func describeVariants(s runner.Scenario) (text string) {
 	return text
 }
 
-// describeVariant lists faults, checks and settings. A variant that draws a schedule has those of its schedules, and
-// not the scenario's own.
+// describeVariant lists faults, checks and settings. Where the seed chooses among faults, it lists those of many seeds.
 func describeVariant(s runner.Scenario, v runner.Variant) string {
-	if s.Drawn == nil || s.Drawn(v, 1) == nil {
-		return listItem("Faults", s.FaultNames...) +
-			listItem("Further checks", furtherChecks(s.Checks)...) +
-			listItem("Settings", assignments(s.System.Env)...)
-	}
 	const seeds = 30
+	first := s.For(v, 1)
 	var faultNames, checks []string
-	inEverySeed := assignments(s.For(v, 1).System.Env)
+	inEverySeed := assignments(first.System.Env)
+	isDrawn := false
 	for seed := range uint64(seeds) {
 		drawn := s.For(v, seed+1)
+		isDrawn = isDrawn || !slices.Equal(drawn.FaultNames, first.FaultNames)
 		faultNames = append(faultNames, drawn.FaultNames...)
 		checks = append(checks, furtherChecks(drawn.Checks)...)
 		settings := assignments(drawn.System.Env)
 		inEverySeed = slices.DeleteFunc(inEverySeed, func(setting string) bool { return !slices.Contains(settings, setting) })
+	}
+	if !isDrawn {
+		return listItem("Faults", first.FaultNames...) +
+			listItem("Further checks", furtherChecks(first.Checks)...) +
+			listItem("Settings", inEverySeed...)
 	}
 	slices.Sort(faultNames)
 	slices.Sort(checks)

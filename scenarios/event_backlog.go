@@ -44,19 +44,26 @@ const (
 // eventBacklog shows that tickets overtake a backlog of events, and that those of cancelled bookings do not. A ticket
 // that has overtaken stays cancellable when its partition moves.
 func eventBacklog() runner.Scenario {
+	return runner.Scenario{
+		Name:     "event-backlog",
+		Title:    "tickets go ahead of thousands of cancellations in Kafka, but not of their own, while notifyd is killed and the group rebalances",
+		Proves:   []string{"A2-10", "C-08", "TRAP-C2-1"},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    eventBacklogSetup,
+		Expect:   80 * time.Second,
+	}
+}
+
+func eventBacklogSetup(runner.Variant, uint64) runner.Setup {
 	system := runner.FastSystem()
 	system.MailServices = 2
 	system.MaxAttempts = deferredAttempts
 	for len(system.RetryDelays) < deferredAttempts-1 {
 		system.RetryDelays = append(system.RetryDelays, slices.Max(system.RetryDelays))
 	}
-	return runner.Scenario{
-		Name:     "event-backlog",
-		Title:    "tickets go ahead of thousands of cancellations in Kafka, but not of their own, while notifyd is killed and the group rebalances",
-		Proves:   []string{"A2-10", "C-08", "TRAP-C2-1"},
-		Variants: []runner.Variant{runner.AtLeastOnce()},
+	return runner.Setup{
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 3},
-		Undelivered: func(runner.Variant, runner.Plan) int {
+		Undelivered: func(runner.Plan) int {
 			return runner.BacklogBookings + backlogSales*backlogCustomers/2 + deferredTickets
 		}, // those cancelled in time
 		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", scenariocheck.CancellationsOvertake),
@@ -71,7 +78,6 @@ func eventBacklog() runner.Scenario {
 				b.outage(faultSecondKilled, "notifyd-2", evidence.Killed, killProcess))
 		},
 		FaultTimeout: 3 * backlogTimeout,
-		Expect:       80 * time.Second,
 	}
 }
 

@@ -31,18 +31,27 @@ func experiments(chosen ...string) runner.Scenario {
 		Name:     experimentsName,
 		Title:    "single experiments, each with the outcome that must be seen",
 		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    func(runner.Variant, uint64) runner.Setup { return experimentsSetup(list) },
+		Expect:   60 * time.Second,
+	}
+	for _, x := range list {
+		s.Proves = append(s.Proves, strings.ToUpper(x.name))
+	}
+	return s
+}
+
+func experimentsSetup(list []experiment) runner.Setup {
+	s := runner.Setup{
 		Minimums: evidence.Minimums{Confirmed: 500, Faults: len(list)},
 		Checks:   append(runner.EveryEmail(), "cancel-is-honoured", "expected-outcome"),
 		System:   runner.FastSystem(),
 		Load:     runner.Load{Baseline: 20, Bookings: 490, PerSecond: 24},
-		Expect:   60 * time.Second,
 	}
 	// As in cancel-races, an email must stay held until its cancellation arrives.
 	s.System.SendDeadline, s.System.Lease = 6*time.Second, 13*time.Second
 	s.System.BookingServices = 2
 	for _, x := range list {
 		s.FaultNames = append(s.FaultNames, x.name)
-		s.Proves = append(s.Proves, strings.ToUpper(x.name))
 	}
 	s.Faults = func(env *runner.Env) []faults.Fault {
 		all := make([]faults.Fault, len(list))

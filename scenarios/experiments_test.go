@@ -13,9 +13,9 @@ func TestStoriesAreChosenByName(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, chosen, 1)
 		require.Equal(t, experimentsName, chosen[0].Name)
-		require.Equal(t, len(chosen[0].FaultNames), chosen[0].Minimums.Faults)
-		require.Len(t, chosen[0].Proves, len(chosen[0].FaultNames))
-		return chosen[0].FaultNames
+		require.Equal(t, len(chosen[0].Sample().FaultNames), chosen[0].Sample().Minimums.Faults)
+		require.Len(t, chosen[0].Proves, len(chosen[0].Sample().FaultNames))
+		return chosen[0].Sample().FaultNames
 	}
 	require.Equal(t, []string{"lab-flag"}, names("lab-flag"))
 	require.Equal(t, []string{"lab-lock", "lab-flag"}, names("lab-flag", "lab-lock"))

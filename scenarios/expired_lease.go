@@ -3,8 +3,6 @@ package scenarios
 import (
 	"time"
 
-	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/verify/scenariocheck"
 )
@@ -14,32 +12,24 @@ import (
 // delivers it. When the first one is resumed, the 354 is in its socket, but it no longer owns
 // the email.
 func expiredLease() runner.Scenario {
-	s := runner.Scenario{
+	return runner.Scenario{
 		Name:     "expired-lease",
 		Title:    "a worker is paused past its lease and resumed before the final dot",
 		Proves:   []string{"OB-02", "OB-04", "TRAP-1-3"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
-		Minimums: evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:   append(runner.EveryEmailWithEarlySweeper(), "expired-lease-sends-nothing"),
-		System:   runner.FastSystem(),
+		Schedule: expiredLeaseSchedule,
+		Expect:   55 * time.Second,
+	}
+}
+
+func expiredLeaseSchedule(v runner.Variant, seed uint64) runner.Schedule {
+	return runner.Schedule{
+		Seed: seed, Variant: v.Name(), OneSender: true, // the fault brings the second one
+		Baseline: runner.Baseline{Count: 20, PerSecond: 10},
 		// Each pause needs a session to hold, and lasts 4 s, seldom 10.
-		Load:       runner.Load{Baseline: 20, Bookings: 2500, PerSecond: 10, UntilFaultsEnd: true},
-		Expect:     55 * time.Second,
-		Quiesce:    90 * time.Second,
-		FaultNames: []string{faults.PausedName},
+		Generated: &runner.GeneratedCustomers{PerSecond: 10},
+		Faults:    []runner.Scheduled{{Name: "pause-while-held", Times: scenariocheck.Resumes, Lasts: runner.Duration(runner.MinHeldPause)}},
+		Minimums:  runner.Minimums{Confirmed: 300, AllDelivered: true},
+		Checks:    []string{"expired-lease-sends-nothing"},
 	}
-	s.System.MailServices = 2
-	s.System.SendDeadline, s.System.Lease = time.Second, 2*time.Second
-	// The paused process keeps its message, so only the sweeper passes the email to the other
-	// process. Half of the sweeper's wake-up messages go to the paused process too, until the
-	// broker misses its heartbeats after 10 s. So the sweeper runs early and often.
-	s.System.SweepEvery, s.System.SweepGrace = 250*time.Millisecond, 200*time.Millisecond
-	s.Faults = func(env *runner.Env) []faults.Fault {
-		// Paused for so long past the lease that a late dot cannot be taken for one
-		// that was slow on a busy machine.
-		pauseLength := s.System.Lease + 2*time.Second
-		return []faults.Fault{faults.NewPauseWhileHeld(env.Mail, env.Sender(), scenariocheck.Resumes, pauseLength,
-			drawGap(env.Rand("pauses"), 200*time.Millisecond, time.Second))}
-	}
-	return s
 }

@@ -23,12 +23,13 @@ func passedGate(t *testing.T) summary.Run {
 	sum := summary.Run{Verdict: verify.Pass, Seed: 7, RunID: "20260301-120000-7"}
 	for _, s := range chosen {
 		for _, v := range s.Variants {
+			setup := s.For(v, 1)
 			result := summary.Scenario{
 				Name: s.Name, Policy: v.Name(), Verdict: verify.Pass, Seconds: 10, Dir: s.Name + "-" + v.Name(),
-				RetryDelays: s.System.RetryDelays, MaxAttempts: s.System.MaxAttempts,
+				RetryDelays: setup.System.RetryDelays, MaxAttempts: setup.System.MaxAttempts,
 				Counts: verify.Counts{Confirmed: 520, Delivered: 520},
 			}
-			names := slices.Clone(s.Checks)
+			names := slices.Clone(setup.Checks)
 			for _, k := range Criteria() {
 				if k.restsOn(s.Name, v.Name()) {
 					names = append(names, k.By...)
@@ -38,7 +39,7 @@ func passedGate(t *testing.T) summary.Run {
 			for _, name := range slices.Compact(names) {
 				result.Invariants = append(result.Invariants, verify.Checked{Name: name, Looked: 520})
 			}
-			for _, f := range s.FaultNames {
+			for _, f := range setup.FaultNames {
 				result.Faults = append(result.Faults, summary.FaultResult{Name: f, Outcome: evidence.Installed, Witness: "520 seen", Count: 520})
 			}
 			for _, q := range mainQueues() {

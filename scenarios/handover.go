@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -82,28 +83,32 @@ func (c handoverCase) system() runner.System {
 
 // handover has a variant for each of the [handoverCases]. They have few customers and mostly wait, so several run at once.
 func handover() runner.Scenario {
-	cases := map[runner.Variant]handoverCase{}
 	s := runner.Scenario{
-		Name:       "handover",
-		Title:      "of two instances with default settings, one stops for good or lacks one of its servers, and the other takes over",
-		Proves:     []string{"A2-03", "A2-10"},
-		Minimums:   evidence.Minimums{Confirmed: handoverCustomers},
-		Checks:     append(runner.EveryEmail(), scenariocheck.PeerTakesOver),
-		System:     handoverCase{}.system(),
-		SystemOf:   func(v runner.Variant) runner.System { return cases[v].system() },
-		Load:       runner.Load{Baseline: handoverCustomers, PerSecond: 5},
-		FaultNames: []string{faults.InstanceStoppedName, faultInstanceCutOff},
-		FaultsOf:   func(v runner.Variant) []string { return []string{cases[v].fault()} },
-		Faults: func(env *runner.Env) []faults.Fault {
-			return faults.Sequence(evidence.Now, nil, handoverOutage(env, cases[env.Variant]))
-		},
-		Quiesce: 90 * time.Second, // the second message of an email may wait in the retry queue of one minute
-		Expect:  time.Minute,
+		Name:   "handover",
+		Title:  "of two instances with default settings, one stops for good or lacks one of its servers, and the other takes over",
+		Proves: []string{"A2-03", "A2-10"},
+		Setup:  handoverSetup,
+		Expect: time.Minute,
 	}
 	for _, c := range handoverCases() {
 		v := runner.Variant{Policy: runner.AtLeastOnce().Policy, Procedure: c.name()}
-		cases[v] = c
 		s.Variants = append(s.Variants, v)
 	}
 	return s
+}
+
+func handoverSetup(v runner.Variant, _ uint64) runner.Setup {
+	cases := handoverCases()
+	c := cases[slices.IndexFunc(cases, func(c handoverCase) bool { return c.name() == v.Procedure })]
+	return runner.Setup{
+		Minimums:   evidence.Minimums{Confirmed: handoverCustomers, Faults: 1},
+		Checks:     append(runner.EveryEmail(), scenariocheck.PeerTakesOver),
+		System:     c.system(),
+		Load:       runner.Load{Baseline: handoverCustomers, PerSecond: 5},
+		FaultNames: []string{c.fault()},
+		Faults: func(env *runner.Env) []faults.Fault {
+			return faults.Sequence(evidence.Now, nil, handoverOutage(env, c))
+		},
+		Quiesce: 90 * time.Second, // the second message of an email may wait in the retry queue of one minute
+	}
 }

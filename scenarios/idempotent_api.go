@@ -3,7 +3,6 @@ package scenarios
 import (
 	"time"
 
-	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 )
@@ -17,28 +16,24 @@ const (
 // attempt whose outcome is unknown is repeated, and each customer must get one copy.
 func idempotentAPI() runner.Scenario {
 	return runner.Scenario{
-		Name:        idempotentAPIName,
-		Title:       "notifyd is killed and replies are lost while it sends to an API with idempotency keys",
-		Proves:      []string{"AC3", "OB-01", "OB-04", "OB-05"},
-		Variants:    []runner.Variant{runner.IdempotentHTTP()},
-		System:      runner.FastSystem(),
-		Minimums:    evidence.Minimums{Confirmed: idempotentAPICustomers},
-		DeliversAll: true,
-		Drawn:       drawIdempotentAPI,
-		FaultNames:  []string{faults.ReplyLostName, faults.KilledAfterStoringName, faults.KilledBeforeStoringName},
-		Checks:      append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt"),
-		Expect:      45 * time.Second,
-		Cost:        0.4,
-		RunsEarly:   true,
+		Name:      idempotentAPIName,
+		Title:     "notifyd is killed and replies are lost while it sends to an API with idempotency keys",
+		Proves:    []string{"AC3", "OB-01", "OB-04", "OB-05"},
+		Variants:  []runner.Variant{runner.IdempotentHTTP()},
+		Schedule:  drawIdempotentAPI,
+		Expect:    45 * time.Second,
+		Cost:      0.4,
+		RunsEarly: true,
 	}
 }
 
 // drawIdempotentAPI has the sweeper off, because it would hide a message that a kill has lost.
-func drawIdempotentAPI(v runner.Variant, seed uint64) *runner.Schedule {
+func drawIdempotentAPI(v runner.Variant, seed uint64) runner.Schedule {
 	const customers, perSecond = idempotentAPICustomers, 12
 	const load = customers / perSecond * time.Second
-	s := &runner.Schedule{
+	s := runner.Schedule{
 		Seed: seed, Variant: v.Name(), NoSweeper: true,
+		Minimums:  runner.Minimums{Confirmed: customers, AllDelivered: true},
 		Generated: &runner.GeneratedCustomers{Count: customers, PerSecond: perSecond},
 		Faults:    []runner.Scheduled{{Name: faults.ReplyLostName, Share: 0.2, Lasts: runner.Duration(load)}},
 	}

@@ -8,10 +8,10 @@ import (
 )
 
 // everyWayIn gives the first customers of a scenario what [runner.Schedule.DrawOwnMessages] draws.
-func everyWayIn(s runner.Scenario, customers int) runner.Scenario {
+func everyWayIn(s runner.Setup, customers int) runner.Setup {
 	s.System.SMS, s.System.OwnTemplates = true, true
 	s.Checks = append(s.Checks, "delay-is-honoured", "expiry-is-honoured")
-	s.Undelivered = func(_ runner.Variant, p runner.Plan) int { return p.MayExpire() }
+	s.Undelivered = func(p runner.Plan) int { return p.MayExpire() }
 	adjust := s.Adjust
 	s.Adjust = func(p *runner.Plan, r *rand.Rand) {
 		if adjust != nil {

@@ -3,9 +3,7 @@ package scenarios
 import (
 	"fmt"
 	"math/rand/v2"
-	"time"
 
-	"mailproof/fakes/providers"
 	"mailproof/fakes/script"
 	"mailproof/harness/faults"
 	"mailproof/harness/faults/responses"
@@ -15,8 +13,12 @@ import (
 
 // The scenarios of AC1, AC3, AC4 and AC5 also have customers with an SMS. The same checks read them.
 
-// withSMS gives one in so many customers a phone, with the kinds of number in turn.
+// withSMS gives one in so many customers a phone, with the kinds of number in turn. The provider refuses some kinds.
 func withSMS(s runner.Scenario, oneIn int, kinds ...int) runner.Scenario {
+	return s.With(func(s *runner.Setup) { addSMS(s, oneIn, kinds) })
+}
+
+func addSMS(s *runner.Setup, oneIn int, kinds []int) {
 	s.System.SMS, s.Checks = true, append(s.Checks, scenariocheck.SMSTakePart)
 	adjust, undelivered := s.Adjust, s.Undelivered
 	s.Adjust = func(p *runner.Plan, r *rand.Rand) {
@@ -28,8 +30,8 @@ func withSMS(s runner.Scenario, oneIn int, kinds ...int) runner.Scenario {
 		}
 	}
 	if undelivered != nil {
-		s.Undelivered = func(v runner.Variant, p runner.Plan) int {
-			n := undelivered(v, p)
+		s.Undelivered = func(p runner.Plan) int {
+			n := undelivered(p)
 			for _, b := range p.DuringFaults {
 				f, ok := responses.For(b.Phone)
 				if ok && f.End() == "dead" {
@@ -39,28 +41,18 @@ func withSMS(s runner.Scenario, oneIn int, kinds ...int) runner.Scenario {
 			return n
 		}
 	}
-	if name, rules := smsRules(kinds); len(rules) > 0 {
-		others := s.Faults
-		s.FaultNames, s.Minimums.Faults = append(s.FaultNames, name), s.Minimums.Faults+1
-		s.Faults = func(env *runner.Env) []faults.Fault {
-			return append(others(env), faults.SMSRules(name, env.SMS, rules))
-		}
-	}
-	return s
-}
-
-// smsRules returns the fault that treats these kinds of number as their names say.
-func smsRules(kinds []int) (fault string, rules []script.Rule) {
-	const late = 300 * time.Millisecond // so that a kill meets some
+	var rules []script.Rule
 	for _, kind := range kinds {
-		prefix := responses.NumberPrefix(kind)
-		if stage := map[int]script.Stage{responses.LateBeforeNumber: providers.StageReserved, responses.LateAfterNumber: providers.StageStored}[kind]; stage != "" {
-			fault, rules = faults.SMSLateName, append(rules, script.On(stage, script.Delay).For(late).To(prefix+"*").ID(prefix).Rule())
-		} else if f, _ := responses.For(prefix); f.Code != 0 {
-			fault, rules = faults.SMSRefusedName, append(rules, f.Rule())
+		if f, _ := responses.For(responses.NumberPrefix(kind)); f.Code != 0 {
+			rules = append(rules, f.Rule())
 		}
 	}
-	return fault, rules
+	others := s.Faults
+	s.FaultNames = append(s.FaultNames, faults.SMSRefusedName)
+	s.Minimums.Faults++
+	s.Faults = func(env *runner.Env) []faults.Fault {
+		return append(others(env), faults.SMSRules(faults.SMSRefusedName, env.SMS, rules))
+	}
 }
 
 // andSMS adds the SMS of all variants to the line of a criterion. A run of an earlier release has none.

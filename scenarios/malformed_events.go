@@ -16,10 +16,17 @@ import (
 // behind them continues (A2-12). An event of the known version with unknown members is read (A2-09).
 func malformedEvents() runner.Scenario {
 	return runner.Scenario{
-		Name:       "malformed-events",
-		Title:      "events and messages that cannot be decoded or stored arrive among the others",
-		Proves:     []string{"A2-12", "TRAP-2-5", "TRAP-2-6"},
-		Variants:   []runner.Variant{runner.AtLeastOnce()},
+		Name:     "malformed-events",
+		Title:    "events and messages that cannot be decoded or stored arrive among the others",
+		Proves:   []string{"A2-12", "TRAP-2-5", "TRAP-2-6"},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    malformedEventsSetup,
+		Expect:   20 * time.Second,
+	}
+}
+
+func malformedEventsSetup(runner.Variant, uint64) runner.Setup {
+	return runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:     append(runner.EveryEmail(), "parked-and-alerted"),
 		System:     runner.FastSystem(),
@@ -42,6 +49,5 @@ func malformedEvents() runner.Scenario {
 				}
 			})}
 		},
-		Expect: 20 * time.Second,
 	}
 }

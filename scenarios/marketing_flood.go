@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"slices"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -20,12 +21,23 @@ const (
 // beside them (AC6). Then the campaign is stopped, which must cancel the rest of it (C-14). [wholeFlood] sends
 // a campaign to its end. The other variants run [drawFloodSchedule].
 func marketingFlood() runner.Scenario {
-	s := runner.Scenario{
-		Name:       floodName,
-		Title:      "tickets alongside 50,000 marketing emails; idempotent-http and at-most-once add kills, lost replies and cancellations that arrive before their confirmation",
-		Proves:     []string{"AC6", "M6-01", "M6-12", "M6-17", "OB-11", "C-14", "TRAP-M6-4", "TRAP-M6-6"},
-		Variants:   append([]runner.Variant{runner.AtLeastOnce()}, floodFaultVariants()...),
-		Drawn:      drawFloodSchedule,
+	return runner.Scenario{
+		Name:     floodName,
+		Title:    "tickets alongside 50,000 marketing emails; idempotent-http and at-most-once add kills, lost replies and cancellations that arrive before their confirmation",
+		Proves:   []string{"AC6", "M6-01", "M6-12", "M6-17", "OB-11", "C-14", "TRAP-M6-4", "TRAP-M6-6"},
+		Variants: append([]runner.Variant{runner.AtLeastOnce()}, floodFaultVariants()...),
+		Setup:    marketingFloodSetup,
+		Expect:   runner.FloodTakes,
+		Cost:     runner.CostAt(runner.TicketRate),
+		Alone:    true,
+	}
+}
+
+func marketingFloodSetup(v runner.Variant, seed uint64) runner.Setup {
+	if slices.Contains(floodFaultVariants(), v) {
+		return drawFloodSchedule(v, seed).MustSetup()
+	}
+	s := runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", "stop-is-honoured", "ticket-latency", "marketing-rate"),
 		System:     runner.FastSystem(),

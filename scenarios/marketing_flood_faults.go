@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/verify/scenariocheck"
 )
@@ -25,12 +26,8 @@ func floodFaultVariants() []runner.Variant {
 	return []runner.Variant{runner.IdempotentHTTP(), runner.AtMostOnce()}
 }
 
-// drawFloodSchedule returns nil for the variant that has no fault beside the flood.
-func drawFloodSchedule(v runner.Variant, seed uint64) *runner.Schedule {
-	if !slices.Contains(floodFaultVariants(), v) {
-		return nil
-	}
-	s := rapid.Custom(func(t *rapid.T) runner.Schedule {
+func drawFloodSchedule(v runner.Variant, seed uint64) runner.Schedule {
+	return rapid.Custom(func(t *rapid.T) runner.Schedule {
 		// rapid prefers small numbers, but times must be uniform.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "times"), seed))
 		s := runner.Schedule{Seed: seed, Variant: v.Name(), OneSender: true, Marketing: scenariocheck.FloodMails, BehindMarketing: true}
@@ -46,13 +43,12 @@ func drawFloodSchedule(v runner.Variant, seed uint64) *runner.Schedule {
 		s.DrawOwnMessages(r)
 		return s
 	}).Example(int(seed))
-	return &s
 }
 
 // drawFloodFaults gives each kill a part of the time, so that it meets a process that sends.
 func drawFloodFaults(t *rapid.T, r *rand.Rand, s runner.Schedule) (all []runner.Scheduled) {
 	between := func(from, to time.Duration) runner.Duration {
-		return runner.Duration(drawGap(r, from, to)().Round(time.Millisecond))
+		return runner.Duration(faults.Gaps(r, from, to)().Round(time.Millisecond))
 	}
 	kinds := slices.DeleteFunc(runner.FloodKills(), func(name string) bool { return !s.Allows(name) })
 	kills := rapid.IntRange(2, 3).Draw(t, "kills")

@@ -14,11 +14,11 @@ import (
 
 func TestEachSeedDrawsKillsLostRepliesAndOvertaking(t *testing.T) {
 	t.Parallel()
-	require.Nil(t, drawFloodSchedule(runner.AtLeastOnce(), 1))
+	require.Nil(t, marketingFlood().For(runner.AtLeastOnce(), 1).Schedule)
 	for _, v := range floodFaultVariants() {
 		for seed := range uint64(50) {
 			s := marketingFlood().For(v, seed<<26+seed)
-			require.Equal(t, []runner.Variant{v}, s.Variants)
+			require.Equal(t, v.Name(), s.Schedule.Variant)
 			require.Subset(t, s.FaultNames, []string{faults.FloodName, "mail-service-killed", "reply-lost"})
 			require.Subset(t, s.Checks, []string{scenariocheck.FaultsMeetFlood, scenariocheck.UntouchedStayFast, scenariocheck.TicketsGoFirst, "backlog-present", "duplicates-explained", "nothing-lost"})
 			require.True(t, slices.ContainsFunc(s.Schedule.Customers, func(b runner.Booking) bool { return b.Overtaken }))
@@ -27,10 +27,10 @@ func TestEachSeedDrawsKillsLostRepliesAndOvertaking(t *testing.T) {
 		require.NoError(t, s.SaveSchedule(dir))
 		saved, err := runner.LoadSchedule(filepath.Join(dir, runner.ScheduleFile))
 		require.NoError(t, err)
-		require.Equal(t, *drawFloodSchedule(v, 7), saved, "the seed and the file give the same run")
+		require.Equal(t, drawFloodSchedule(v, 7), saved, "the seed and the file give the same run")
 		again, err := saved.Scenario("schedule")
 		require.NoError(t, err)
-		require.Equal(t, s.Checks, again.Checks)
+		require.Equal(t, s.Checks, again.Sample().Checks)
 	}
 }
 

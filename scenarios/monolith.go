@@ -23,31 +23,57 @@ func onMonolith() []runner.Scenario {
 		s := &all[i]
 		s.Name = monolithPrefix + s.Name
 		s.Title = "monolithd: " + strings.ReplaceAll(s.Title, "notifyd", "monolithd")
-		s.System.Monolith = true
+		if s.Schedule != nil {
+			*s = changed(*s, moveToMonolith)
+		} else {
+			*s = s.With(func(s *runner.Setup) { s.System.Monolith = true })
+		}
 		s.Variants = slices.DeleteFunc(slices.Clone(s.Variants), func(v runner.Variant) bool { return v.HTTP })
 	}
 	return append(all, ordersLimited())
 }
 
+func moveToMonolith(s *runner.Schedule) {
+	s.Monolith = true
+	s.NoSweeper = false // monolithd cannot turn its sweeper off
+}
+
 // lostOrderReply loses the answers to what monolithd writes: the order with its email, the claim,
 // the outcome.
 func lostOrderReply() runner.Scenario {
-	s := infraScenario("lost-commit-reply", "Postgres stores something, and its response is lost: at each place that writes",
-		"answer-lost-order", "answer-lost-claim", "answer-lost-settle")
-	s.Proves = []string{"A1-01", "C-02", "M6-10"}
-	s.Exclusive = false // the proxy is the variant's own
-	s.System.Proxies = true
-	return s
+	return runner.Scenario{
+		Name:     "lost-commit-reply",
+		Title:    "Postgres stores something, and its response is lost: at each place that writes",
+		Proves:   []string{"A1-01", "C-02", "M6-10"},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Schedule: lostOrderReplySchedule,
+		Expect:   60 * time.Second,
+	}
+}
+
+func lostOrderReplySchedule(v runner.Variant, seed uint64) runner.Schedule {
+	return inTurn(v, seed, []runner.Scheduled{
+		{Name: "answer-lost-order", Times: 10},
+		{Name: "answer-lost-claim", Times: 10},
+		{Name: "answer-lost-settle", Times: 10},
+	})
 }
 
 // impatientCustomers send the same order five times at once, and cancel it at every moment of its
 // email's life.
 func impatientCustomers() runner.Scenario {
-	s := runner.Scenario{
+	return runner.Scenario{
 		Name:     "cancel-races",
 		Title:    "customers send each order five times at once, and cancel it at every moment of its email's life",
 		Proves:   []string{"A1-02", "C-02", "LAB-C1", "LAB-C2", "LAB-C3", "TRAP-C1-1"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    impatientCustomersSetup,
+		Expect:   25 * time.Second,
+	}
+}
+
+func impatientCustomersSetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums: evidence.Minimums{Confirmed: 500},
 		Checks:   append(runner.EveryEmail(), "cancel-is-honoured", scenariocheck.CancelsMeetSends),
 		System:   runner.FastSystem(),
@@ -59,7 +85,6 @@ func impatientCustomers() runner.Scenario {
 			}
 		},
 		Faults: func(*runner.Env) []faults.Fault { return nil },
-		Expect: 25 * time.Second,
 	}
 	s.System.ServiceTime = 30 * time.Millisecond // so that many cancellations meet their email while it is sent
 	return s
@@ -67,20 +92,26 @@ func impatientCustomers() runner.Scenario {
 
 // orderFlood lets orders arrive at twice the rate at which their emails can be sent.
 func orderFlood() runner.Scenario {
-	const orders = 2000
-	s := runner.Scenario{
+	return runner.Scenario{
 		Name:     "flood",
 		Title:    "orders arrive faster than their emails can be sent",
 		Proves:   []string{"A1-02", "A1-05"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    orderFloodSetup,
+		Expect:   40 * time.Second,
+		Alone:    true, // it would delay all others
+	}
+}
+
+func orderFloodSetup(runner.Variant, uint64) runner.Setup {
+	const orders = 2000
+	s := runner.Setup{
 		Minimums: evidence.Minimums{Confirmed: orders},
 		// The last emails wait for all others.
 		Checks: slices.DeleteFunc(runner.EveryEmail(), func(name string) bool { return name == "on-time" }),
 		System: runner.FastSystem(),
 		Load:   runner.Load{Baseline: 20, Bookings: orders, PerSecond: 160},
 		Faults: func(*runner.Env) []faults.Fault { return nil },
-		Expect: 40 * time.Second,
-		Alone:  true, // it would delay all others
 	}
 	s.System.ServiceTime = 100 * time.Millisecond // eight workers send 80 emails a second
 	return s
@@ -101,5 +132,8 @@ func OnMonolith(names []string) []string {
 
 // NeedPostgresOnly reports whether all scenarios run on monolithd, and without RabbitMQ.
 func NeedPostgresOnly(chosen []runner.Scenario) bool {
-	return !slices.ContainsFunc(chosen, func(s runner.Scenario) bool { return !s.System.Monolith || s.System.WakeUps })
+	return !slices.ContainsFunc(chosen, func(s runner.Scenario) bool {
+		system := s.Sample().System
+		return !system.Monolith || system.WakeUps
+	})
 }

@@ -12,10 +12,17 @@ import (
 // hundreds of them after their email was sent. No email may be sent again.
 func offsetReset() runner.Scenario {
 	return runner.Scenario{
-		Name:       "offset-reset",
-		Title:      "Kafka offsets are reset to the beginning: every event comes again",
-		Proves:     []string{"CASE-3", "A2-10", "A2-13", "TRAP-2-3"},
-		Variants:   []runner.Variant{runner.AtMostOnce()}, // no duplicate has an excuse here
+		Name:     "offset-reset",
+		Title:    "Kafka offsets are reset to the beginning: every event comes again",
+		Proves:   []string{"CASE-3", "A2-10", "A2-13", "TRAP-2-3"},
+		Variants: []runner.Variant{runner.AtMostOnce()}, // no duplicate has an excuse here
+		Setup:    offsetResetSetup,
+		Expect:   40 * time.Second,
+	}
+}
+
+func offsetResetSetup(runner.Variant, uint64) runner.Setup {
+	return runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 500, Faults: 2},
 		Checks:     append(runner.EveryEmail(), "absorbed"),
 		System:     runner.FastSystem(),
@@ -29,7 +36,6 @@ func offsetReset() runner.Scenario {
 				faults.NewInputs("old-events", 100*time.Millisecond, 20, env.ConfirmLate),
 			}
 		},
-		Expect:  40 * time.Second,
 		Quiesce: 90 * time.Second,
 	}
 }

@@ -11,20 +11,20 @@ const ownCustomers, ownRate = 560, 20
 
 // ownMessages has each kind of message, and the faults that are about them one after the other.
 func ownMessages() runner.Scenario {
-	const name = "own-messages"
-	s, err := drawOwnMessages(runner.AtLeastOnce(), 0).Scenario(name)
-	if err != nil {
-		panic(err) // a test draws it
+	return runner.Scenario{
+		Name:     "own-messages",
+		Title:    "SMS, reminders, urgent and delayed messages and unsubscribes, while each provider fails in turn",
+		Proves:   []string{"M6-01", "M6-06", "OB-11", "A2-10", "C-04", "C-13"},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Schedule: drawOwnMessages,
+		Expect:   40 * time.Second,
+		Cost:     runner.CostAt(ownRate),
 	}
-	s.Title = "SMS, reminders, urgent and delayed messages and unsubscribes, while each provider fails in turn"
-	s.Minimums.Confirmed, s.Load = 300, runner.Load{Bookings: ownCustomers, PerSecond: ownRate}
-	s.Proves, s.Drawn = []string{"M6-01", "M6-06", "OB-11", "A2-10", "C-04", "C-13"}, drawOwnMessages
-	return s
 }
 
-func drawOwnMessages(v runner.Variant, seed uint64) *runner.Schedule {
+func drawOwnMessages(v runner.Variant, seed uint64) runner.Schedule {
 	const second = runner.Duration(time.Second)
-	s := &runner.Schedule{Seed: seed, Variant: v.Name(), NoSweeper: true, Faults: []runner.Scheduled{
+	s := runner.Schedule{Seed: seed, Variant: v.Name(), NoSweeper: true, Faults: []runner.Scheduled{
 		{Name: runner.FaultUnsubscribe},
 		{Name: "sms-fails", Lasts: 3 * second},
 		{Name: "sms-provider-down", After: 3 * second, Lasts: 4 * second},

@@ -36,8 +36,8 @@ func TestAScheduleWithoutOwnMessagesRunsAsInTheReleases(t *testing.T) {
 	s.Faults = []runner.Scheduled{{Name: "reply-lost"}}
 	scenario, err := s.Scenario("schedule")
 	require.NoError(t, err)
-	require.False(t, scenario.System.SMS || scenario.System.OwnTemplates)
-	require.Equal(t, append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt"), scenario.Checks)
+	require.False(t, scenario.Sample().System.SMS || scenario.Sample().System.OwnTemplates)
+	require.Equal(t, append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt"), scenario.Sample().Checks)
 }
 
 func TestWrongNotificationsAreRefused(t *testing.T) {

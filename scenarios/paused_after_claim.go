@@ -34,16 +34,22 @@ const (
 // takes the row, and another process delivers the email. When the worker is resumed, its lease has not run out, and
 // only the rule for a late final dot keeps it from sending a second copy.
 func pausedAfterClaim() runner.Scenario {
-	s := runner.Scenario{
-		Name:       "paused-after-claim",
-		Title:      "a worker is paused before MAIL FROM, and is resumed within its lease after the log reader has taken its row",
-		Proves:     []string{"OB-02", "OB-07"},
-		Variants:   []runner.Variant{runner.AtMostOnce()},
+	return runner.Scenario{
+		Name:     "paused-after-claim",
+		Title:    "a worker is paused before MAIL FROM, and is resumed within its lease after the log reader has taken its row",
+		Proves:   []string{"OB-02", "OB-07"},
+		Variants: []runner.Variant{runner.AtMostOnce()},
+		Setup:    pausedAfterClaimSetup,
+		Expect:   50 * time.Second,
+	}
+}
+
+func pausedAfterClaimSetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:     append(runner.EveryEmailWithEarlySweeper(), scenariocheck.TakenRowGetsNoDot, scenariocheck.NothingStaysUnknown, scenariocheck.ExactlyOnce),
 		System:     fastRetries(),
 		Load:       runner.Load{Baseline: 20, Bookings: 2500, PerSecond: runner.TicketRate, UntilFaultsEnd: true},
-		Expect:     50 * time.Second,
 		Quiesce:    fastRetriesQuiesce,
 		FaultNames: []string{faults.PausedAfterClaimName},
 	}

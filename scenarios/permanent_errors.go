@@ -19,12 +19,19 @@ import (
 // its attempts (AC4).
 func permanentErrors() runner.Scenario {
 	return runner.Scenario{
-		Name:        "permanent-errors",
-		Title:       "malformed addresses and permanent errors, alongside temporary ones",
-		Proves:      []string{"AC5", "M6-04", "M6-10", "TRAP-M6-8"},
-		Variants:    []runner.Variant{runner.AtLeastOnce()},
+		Name:     "permanent-errors",
+		Title:    "malformed addresses and permanent errors, alongside temporary ones",
+		Proves:   []string{"AC5", "M6-04", "M6-10", "TRAP-M6-8"},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    permanentErrorsSetup,
+		Expect:   25 * time.Second,
+	}
+}
+
+func permanentErrorsSetup(runner.Variant, uint64) runner.Setup {
+	return runner.Setup{
 		Minimums:    evidence.Minimums{Confirmed: 300, Faults: 1},
-		Undelivered: func(_ runner.Variant, p runner.Plan) int { return givenUp(p) },
+		Undelivered: func(p runner.Plan) int { return givenUp(p) },
 		Checks:      append(runner.EveryEmail(), scenariocheck.DeadAtOnce, scenariocheck.StillTried),
 		System:      fastRetries(),
 		Quiesce:     fastRetriesQuiesce,
@@ -32,7 +39,6 @@ func permanentErrors() runner.Scenario {
 		Adjust:      addressByResponse,
 		// An email with a temporary error must meet the same server again.
 		FaultsUntilSettled: true,
-		Expect:             25 * time.Second,
 		FaultNames:         []string{"refusals"},
 		Faults: func(env *runner.Env) []faults.Fault {
 			return []faults.Fault{refusalsOf(env, responses.OfEmails())}

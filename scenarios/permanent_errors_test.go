@@ -15,8 +15,8 @@ func TestEachBookingHasItsResponseAndSoHasItsAddress(t *testing.T) {
 	t.Parallel()
 	s := permanentErrors()
 	draw := func(seed uint64) runner.Plan {
-		p := mustPlan(t, seed, s.Name, s.Load)
-		s.Adjust(&p, runner.NewRand(seed, s.Name, "adjust"))
+		p := mustPlan(t, seed, s.Name, s.Sample().Load)
+		s.Sample().Adjust(&p, runner.NewRand(seed, s.Name, "adjust"))
 		return p
 	}
 	plan := draw(7)

@@ -17,16 +17,23 @@ import (
 // providerFailover leaves unresolved attempts at both providers. The leases of the first kill expire while
 // the primary is down, and those of the later kills when it is back: each time the other provider is in use.
 func providerFailover(variants ...runner.Variant) runner.Scenario {
+	return runner.Scenario{
+		Name:     "provider-failover",
+		Title:    "the primary provider loses replies, goes down and returns, while notifyd is killed",
+		Proves:   []string{"OB-01", "OB-04", "OB-07"},
+		Variants: variants,
+		Setup:    providerFailoverSetup,
+		Expect:   40 * time.Second,
+	}
+}
+
+func providerFailoverSetup(runner.Variant, uint64) runner.Setup {
 	const kills = 4
-	s := runner.Scenario{
-		Name:   "provider-failover",
-		Title:  "the primary provider loses replies, goes down and returns, while notifyd is killed",
-		Proves: []string{"OB-01", "OB-04", "OB-07"}, Variants: variants,
+	s := runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: kills + 1},
 		Checks:     append(runner.EveryEmail(), scenariocheck.FailsOverAndReturns, scenariocheck.ReportsAreRecorded),
 		System:     runner.FastSystem(),
 		Load:       runner.Load{Baseline: 20, Bookings: 3600, PerSecond: 18, UntilFaultsEnd: true},
-		Expect:     40 * time.Second,
 		FaultNames: []string{faults.ProviderFailsName, "killed-after-storing", "killed-before-storing", "mail-service-killed"},
 		Faults:     failoverFaults,
 	}
@@ -43,7 +50,7 @@ func failoverFaults(env *runner.Env) []faults.Fault {
 		return infra.Until(ctx, recoveryPoll, func() (bool, error) { return primary.Totals().Stored >= enough || time.Now().After(end), nil })
 	}
 	atPrimary := faults.Sequence(evidence.Now, awaitPrimary, env.Outage("killed-after-storing", p), env.Outage(faults.ProviderFailsName, p))
-	atBackup, gap := *env, drawGap(env.Rand("kills"), 0, time.Second)
+	atBackup, gap := *env, faults.Gaps(env.Rand("kills"), 0, time.Second)
 	atBackup.Mail = env.Backup
 	kill := func(name string, after time.Duration) faults.Outage {
 		o := atBackup.Outage(name, p)
@@ -56,16 +63,29 @@ func failoverFaults(env *runner.Env) []faults.Fault {
 
 // failoverTime sends single emails under the default timeouts, so that no other email finds the outage for them.
 func failoverTime(name, title, fault string, limit time.Duration) runner.Scenario {
-	s := runner.Scenario{
-		Name: name, Title: title, Variants: []runner.Variant{runner.AtMostOnce()}, Proves: []string{"M6-01"},
-		Minimums: evidence.Minimums{Confirmed: 7}, Checks: slices.Concat(runner.EveryEmail(), runner.FailoverChecks(), []string{scenariocheck.FailsOverInTime}),
-		System: runner.FastSystem(), Load: runner.Load{Baseline: 3, Bookings: 4, PerSecond: 5}, Expect: limit + 20*time.Second, Waits: true,
+	return runner.Scenario{
+		Name:     name,
+		Title:    title,
+		Variants: []runner.Variant{runner.AtMostOnce()},
+		Proves:   []string{"M6-01"},
+		Setup:    func(runner.Variant, uint64) runner.Setup { return failoverTimeSetup(fault, limit) },
+		Expect:   limit + 20*time.Second,
+		Waits:    true,
+	}
+}
+
+func failoverTimeSetup(fault string, limit time.Duration) runner.Setup {
+	s := runner.Setup{
+		Minimums: evidence.Minimums{Confirmed: 7, Faults: 1},
+		Checks:   slices.Concat(runner.EveryEmail(), runner.FailoverChecks(), []string{scenariocheck.FailsOverInTime}),
+		System:   runner.FastSystem(),
+		Load:     runner.Load{Baseline: 3, Bookings: 4, PerSecond: 5},
 		Adjust: func(p *runner.Plan, _ *rand.Rand) {
 			for i := range p.DuringFaults {
 				p.DuringFaults[i].At = runner.Duration(time.Duration(1+2*i)*time.Second + time.Duration(min(i, 1))*limit)
 			}
 		},
-		FaultNames: []string{fault}, FaultsOf: func(runner.Variant) []string { return []string{fault} },
+		FaultNames: []string{fault},
 		Faults: func(env *runner.Env) []faults.Fault {
 			return faults.Sequence(evidence.Now, nil, env.Outage(fault, faults.Params{ID: fault, Lasts: limit + 8*time.Second + scenariocheck.FailoverLimit}))
 		},

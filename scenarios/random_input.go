@@ -38,13 +38,21 @@ const (
 // book as usual, and each of them gets the email on time.
 func RandomInput(length time.Duration) runner.Scenario {
 	length = cmp.Or(length, defaultInputTime)
+	return runner.Scenario{
+		Name:     "random-input",
+		Title:    fmt.Sprintf("random input from all sides for %s, alongside ordinary customers", length),
+		Proves:   []string{"A2-12"},
+		Variants: []runner.Variant{runner.AtLeastOnce(), runner.IdempotentHTTP()},
+		Setup:    func(runner.Variant, uint64) runner.Setup { return randomInputSetup(length) },
+		OnDemand: true,
+		Expect:   length + 30*time.Second,
+	}
+}
+
+func randomInputSetup(length time.Duration) runner.Setup {
 	system := runner.FastSystem()
 	system.ReconcileEvery = 3 * time.Second // else the mail API sends no webhooks
-	return runner.Scenario{
-		Name:       "random-input",
-		Title:      fmt.Sprintf("random input from all sides for %s, alongside ordinary customers", length),
-		Proves:     []string{"A2-12"},
-		Variants:   []runner.Variant{runner.AtLeastOnce(), runner.IdempotentHTTP()},
+	return runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:     append(runner.EveryEmail(), scenariocheck.GrowthBound),
 		System:     system,
@@ -53,8 +61,6 @@ func RandomInput(length time.Duration) runner.Scenario {
 		Faults:     func(env *runner.Env) []faults.Fault { return []faults.Fault{newRandomInputs(env, length)} },
 		// Inputs that are answered late make the run longer.
 		FaultTimeout: 2*length + runner.DefaultFaultTimeout,
-		OnDemand:     true,
-		Expect:       length + 30*time.Second,
 	}
 }
 

@@ -14,7 +14,8 @@ func reconcileLog() runner.Scenario {
 	s.Title = "the 250 is lost, and what became of the email is read in the server's log"
 	s.Proves = []string{"OB-07"}
 	s.Variants = []runner.Variant{runner.AtMostOnce()}
-	s.System.ReconcileEvery = 300 * time.Millisecond
-	s.Checks = append(s.Checks, "unknown-is-resolved")
-	return s
+	return s.With(func(s *runner.Setup) {
+		s.System.ReconcileEvery = 300 * time.Millisecond
+		s.Checks = append(s.Checks, "unknown-is-resolved")
+	})
 }

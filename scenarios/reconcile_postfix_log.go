@@ -5,27 +5,24 @@ import (
 
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
-	"mailproof/harness/verify/scenariocheck"
 )
 
 // reconcilePostfixLog has the kills, the lost replies and the log reader of [wholeFlood], with short timers and without the campaign.
 func reconcilePostfixLog() runner.Scenario {
 	return runner.Scenario{
-		Name:       "reconcile-postfix-log",
-		Title:      "replies are lost and processes are killed, and the reader of Postfix's log lets every email arrive exactly once",
-		Proves:     []string{"OB-07"},
-		Variants:   []runner.Variant{runner.AtMostOnce()},
-		System:     runner.FastSystem(),
-		Drawn:      drawReconcilePostfixLog,
-		FaultNames: []string{faults.ReplyLostName, faults.KilledAfterStoringName, faults.KilledBeforeStoringName},
-		Checks:     append(runner.EveryEmail(), "cancel-is-honoured", "cancel-is-prompt", scenariocheck.NothingStaysUnknown, scenariocheck.ExactlyOnce),
-		Expect:     50 * time.Second,
+		Name:     "reconcile-postfix-log",
+		Title:    "replies are lost and processes are killed, and the reader of Postfix's log lets every email arrive exactly once",
+		Proves:   []string{"OB-07"},
+		Variants: []runner.Variant{runner.AtMostOnce()},
+		Schedule: drawReconcilePostfixLog,
+		Cost:     runner.BaseCost,
+		Expect:   50 * time.Second,
 	}
 }
 
-func drawReconcilePostfixLog(v runner.Variant, seed uint64) *runner.Schedule {
+func drawReconcilePostfixLog(v runner.Variant, seed uint64) runner.Schedule {
 	const second = runner.Duration(time.Second)
-	return &runner.Schedule{
+	return runner.Schedule{
 		Seed:      seed,
 		Variant:   v.Name(),
 		Reconcile: runner.ByPostfixLog,

@@ -14,7 +14,6 @@ import (
 
 func TestAScheduleGetsTheChecksOfTheLogReaderThatItCanMeet(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, reconcilePostfixLog().Checks, reconcilePostfixLog().For(runner.AtMostOnce(), 1).Checks)
 	for name, c := range map[string]struct {
 		change  func(s *runner.Schedule)
 		checks  []string
@@ -30,15 +29,15 @@ func TestAScheduleGetsTheChecksOfTheLogReaderThatItCanMeet(t *testing.T) {
 		"a typing error": {change: func(s *runner.Schedule) { s.Reconcile = "postfix" }, problem: runner.ByPostfixLog},
 	} {
 		schedule := drawReconcilePostfixLog(runner.AtMostOnce(), 1)
-		c.change(schedule)
+		c.change(&schedule)
 		s, err := schedule.Scenario(name)
 		if c.problem != "" {
 			require.ErrorContains(t, err, c.problem, name)
 			continue
 		}
 		require.NoError(t, err, name)
-		require.Equal(t, slices.Concat(runner.EveryEmail(), []string{"cancel-is-honoured", "cancel-is-prompt"}, c.checks), s.Checks, name)
-		require.Equal(t, c.checks != nil, s.System.PostfixLog, name)
+		require.Equal(t, slices.Concat(runner.EveryEmail(), []string{"cancel-is-honoured", "cancel-is-prompt"}, c.checks), s.Sample().Checks, name)
+		require.Equal(t, c.checks != nil, s.Sample().System.PostfixLog, name)
 	}
 }
 

@@ -27,14 +27,15 @@ func reconcileWebhook() runner.Scenario {
 	s.Title = "the 200 is lost; webhooks (many are lost too) and the provider's list resolve the outcome"
 	s.Proves = []string{"OB-07", "A2-14"}
 	s.Variants = []runner.Variant{runner.AtMostOnceHTTP()}
-	// The interval is long, so that webhooks resolve some emails first.
-	s.System.ReconcileEvery = 3 * time.Second
-	s.FaultNames, s.FaultsOf = append(s.FaultsOf(s.Variants[0]), faultWebhooks), nil
-	s.Minimums.Faults = len(s.FaultNames)
-	s.Checks = append(s.Checks, scenariocheck.BouncesAreReported, scenariocheck.ReportsAreRecorded)
-	lose := s.Faults
-	s.Faults = func(env *runner.Env) []faults.Fault { return append(lose(env), newHooking(env)) }
-	return s
+	return s.With(func(s *runner.Setup) {
+		// The interval is long, so that webhooks resolve some emails first.
+		s.System.ReconcileEvery = 3 * time.Second
+		s.FaultNames = append(s.FaultNames, faultWebhooks)
+		s.Minimums.Faults = len(s.FaultNames)
+		s.Checks = append(s.Checks, scenariocheck.BouncesAreReported, scenariocheck.ReportsAreRecorded)
+		lose := s.Faults
+		s.Faults = func(env *runner.Env) []faults.Fault { return append(lose(env), newHooking(env)) }
+	})
 }
 
 const faultWebhooks = "lose-webhooks"

@@ -56,11 +56,25 @@ var procedures = map[string]struct {
 // recovery leaves out the general checks that rely on Postgres keeping its commits.
 func recovery() runner.Scenario {
 	s := runner.Scenario{
-		Name: recoveryName, Title: "a database is restored from a dump, or a broker loses its data, and an operator follows the manual",
-		Checks: []string{"recovery-as-promised", "reported-status-is-true", "quiesced", "no-unrequested-email", "content-and-recipient", "no-crash"},
-		System: runner.FastSystem(), Load: runner.Load{Baseline: 5, PerSecond: 25}, Minimums: evidence.Minimums{Confirmed: 5}, Expect: 45 * time.Second,
-		FaultNames: []string{faultDataLost}, FaultsOf: func(runner.Variant) []string { return []string{faultDataLost} },
+		Name:           recoveryName,
+		Title:          "a database is restored from a dump, or a broker loses its data, and an operator follows the manual",
+		Setup:          recoverySetup,
+		Expect:         45 * time.Second,
 		NeedsProcesses: "it needs the pg_dump of the server's version",
+	}
+	for _, name := range slices.Sorted(maps.Keys(procedures)) {
+		s.Variants = append(s.Variants, runner.Variant{Policy: runner.AtLeastOnce().Policy, Procedure: name})
+	}
+	return s
+}
+
+func recoverySetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
+		Checks:     []string{"recovery-as-promised", "reported-status-is-true", "quiesced", "no-unrequested-email", "content-and-recipient", "no-crash"},
+		System:     runner.FastSystem(),
+		Load:       runner.Load{Baseline: 5, PerSecond: 25},
+		Minimums:   evidence.Minimums{Confirmed: 5, Faults: 1},
+		FaultNames: []string{faultDataLost},
 		Faults: func(env *runner.Env) []faults.Fault {
 			r := &recovering{
 				Env:         env,
@@ -68,9 +82,6 @@ func recovery() runner.Scenario {
 			}
 			return faults.Sequence(evidence.Now, nil, faults.Outage{Title: faultDataLost, Target: env.Variant.Procedure, Inject: r.run})
 		},
-	}
-	for _, name := range slices.Sorted(maps.Keys(procedures)) {
-		s.Variants = append(s.Variants, runner.Variant{Policy: runner.AtLeastOnce().Policy, Procedure: name})
 	}
 	// No ticket may use up its attempts while it waits, or be duplicated by a timeout.
 	s.System.MaxAttempts, s.System.RetryDelays = 100, slices.Repeat([]time.Duration{3 * time.Second}, 99)

@@ -23,11 +23,18 @@ const (
 // refusedCountry lets Twilio refuse the sender for the first SMS, which all go to one country. The SMS to another
 // country stay fast.
 func refusedCountry() runner.Scenario {
-	s := runner.Scenario{
+	return runner.Scenario{
 		Name:     "refused-country",
 		Title:    "the SMS provider refuses the sender for one country",
 		Proves:   []string{"AC6"},
 		Variants: []runner.Variant{runner.AtMostOnce()},
+		Setup:    refusedCountrySetup,
+		Expect:   35 * time.Second,
+	}
+}
+
+func refusedCountrySetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:   append(runner.EveryEmail(), scenariocheck.SMSTakePart),
 		System:   runner.FastSystem(),
@@ -42,11 +49,10 @@ func refusedCountry() runner.Scenario {
 			}
 		},
 		FaultNames: []string{faultSenderRefused},
-		Expect:     35 * time.Second,
 	}
 	s.System.SMS = true
 	// An SMS that is refused while others pass loses its attempts.
-	s.Undelivered = func(runner.Variant, runner.Plan) int { return refusedNumbers }
+	s.Undelivered = func(runner.Plan) int { return refusedNumbers }
 	s.Faults = func(env *runner.Env) []faults.Fault {
 		const numbers = refusedPrefix + "*"
 		rule := script.On(providers.StageRequest, script.Reply).Error("21212").To(numbers).ID(faultSenderRefused).Rule()

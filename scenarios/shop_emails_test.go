@@ -17,7 +17,7 @@ func TestTheShopsExampleRequiresEachEmailExactlyOnce(t *testing.T) {
 	require.ErrorContains(t, runner.CheckTemplates(nil, example), "--env MONOLITHD_TEMPLATES=FOLDER")
 	s, err := example.Scenario("shop")
 	require.NoError(t, err)
-	require.Subset(t, s.Checks, []string{scenariocheck.ExactlyOnce, "transactions-are-kept", "commit-is-prompt"})
+	require.Subset(t, s.Sample().Checks, []string{scenariocheck.ExactlyOnce, "transactions-are-kept", "commit-is-prompt"})
 }
 
 func TestATransactionThatCannotBeRun(t *testing.T) {

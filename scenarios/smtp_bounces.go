@@ -28,10 +28,20 @@ const (
 // and its database fail. When the system has acknowledged every report, a campaign goes to all customers,
 // and an operator sends some of the returned tickets again.
 func smtpBounces() runner.Scenario {
+	return runner.Scenario{
+		Name:      "smtp-bounces",
+		Title:     "accepted emails bounce while notifyd and Postgres are killed; a campaign follows",
+		Proves:    []string{"A2-14"},
+		Variants:  []runner.Variant{runner.AtLeastOnce()},
+		Setup:     smtpBouncesSetup,
+		Expect:    60 * time.Second,
+		Exclusive: true,
+	}
+}
+
+func smtpBouncesSetup(runner.Variant, uint64) runner.Setup {
 	outages := []string{"postgres-connections-reset", "mail-service-killed", "postgres-killed"}
-	s := infraScenario("smtp-bounces", "accepted emails bounce while notifyd and Postgres are killed; a campaign follows",
-		append([]string{faultSMTPBounces, scenariocheck.CampaignAfterBounces, bouncedSentAgain}, outages...)...)
-	s.Proves = []string{"A2-14"}
+	s := inTurnSetup(append([]string{faultSMTPBounces, scenariocheck.CampaignAfterBounces, bouncedSentAgain}, outages...)...)
 	s.Checks = append(runner.EveryEmail(), scenariocheck.BouncesAreReported, scenariocheck.ReportsAreRecorded, scenariocheck.BouncesSuppress, "commands-are-true")
 	s.System.Proxies, s.System.BounceEmails = true, true
 	s.Adjust = func(p *runner.Plan, _ *rand.Rand) {
@@ -46,14 +56,14 @@ func smtpBounces() runner.Scenario {
 		rules := &faults.MailRules{Title: faultSMTPBounces, Server: env.Mail, Rules: bounceRules()}
 		var steps []faults.Outage
 		for _, name := range outages {
-			steps = append(steps, env.Outage(name, usual))
+			steps = append(steps, env.Outage(name, faults.Params{Lasts: outage.D()}))
 		}
 		steps = append(steps, faults.Outage{
 			Title: scenariocheck.CampaignAfterBounces, Target: "mail service",
 			Inject: func(ctx context.Context) (faults.Witness, error) { return submitAfterBounces(ctx, env, rules) },
-		}, env.Outage(bouncedSentAgain, usual))
+		}, env.Outage(bouncedSentAgain, faults.Params{}))
 		settle := func(ctx context.Context) error {
-			err := awaitRecovery(ctx, env)
+			err := env.AwaitRecovery(ctx)
 			sleep.For(ctx, 2*time.Second) // so that bounces are on their way when the next outage begins
 			return err
 		}

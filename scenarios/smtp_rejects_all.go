@@ -16,18 +16,33 @@ import (
 // (AC8).
 func smtpRejectsAll(d Draw) runner.Scenario {
 	s := runner.Scenario{
-		Name:               "smtp-rejects-all",
-		Title:              "the mail server rejects every email",
-		Proves:             []string{"AC4", "AC8", "M6-04", "M6-10", "M6-15"},
-		Variants:           []runner.Variant{runner.AtLeastOnce()},
+		Name:     "smtp-rejects-all",
+		Title:    "the mail server rejects every email",
+		Proves:   []string{"AC4", "AC8", "M6-04", "M6-10", "M6-15"},
+		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    smtpRejectsAllSetup,
+		Expect:   35 * time.Second,
+	}
+	if !d.RealDelays {
+		return s
+	}
+	s.Expect = 8 * time.Minute
+	s.Waits = true
+	return s.With(func(s *runner.Setup) {
+		s.System.RetryDelays = realDelays()
+		s.Quiesce = 10 * time.Minute
+	})
+}
+
+func smtpRejectsAllSetup(runner.Variant, uint64) runner.Setup {
+	return runner.Setup{
 		Minimums:           evidence.Minimums{Confirmed: 300, Faults: 1},
-		Undelivered:        func(_ runner.Variant, p runner.Plan) int { return len(p.Baseline) + len(p.DuringFaults) },
+		Undelivered:        func(p runner.Plan) int { return len(p.Baseline) + len(p.DuringFaults) },
 		Checks:             append(runner.EveryEmail(), "exact-attempts", scenariocheck.NoHotLoop),
 		System:             fastRetries(),
 		Quiesce:            fastRetriesQuiesce,
 		Load:               runner.Load{Bookings: 320, PerSecond: 40},
 		Adjust:             spreadOverDomains,
-		Expect:             35 * time.Second,
 		FaultsUntilSettled: true,
 		MeasureCPU:         true,
 		FaultNames:         []string{"refuse-rcpt"},
@@ -35,11 +50,6 @@ func smtpRejectsAll(d Draw) runner.Scenario {
 			return []faults.Fault{faults.RefuseRcpt(env.Mail)}
 		},
 	}
-	if d.RealDelays {
-		s.System.RetryDelays = realDelays()
-		s.Quiesce, s.Expect, s.Waits = 10*time.Minute, 8*time.Minute, true
-	}
-	return s
 }
 
 func spreadOverDomains(p *runner.Plan, _ *rand.Rand) {

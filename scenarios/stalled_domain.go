@@ -25,11 +25,18 @@ const (
 // others after the final dot, after which it accepts the email. Meanwhile it rejects the sender of
 // marketing. Tickets to other domains stay fast, and each email arrives once.
 func stalledDomain() runner.Scenario {
-	s := runner.Scenario{
+	return runner.Scenario{
 		Name:     "stalled-domain",
 		Title:    "the mail server stalls for one domain, and rejects the marketing lane",
 		Proves:   []string{"AC6", "M6-01"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
+		Setup:    stalledDomainSetup,
+		Expect:   40 * time.Second,
+	}
+}
+
+func stalledDomainSetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums: evidence.Minimums{Confirmed: 300, Faults: 3},
 		Checks:   append(runner.EveryEmail(), scenariocheck.OthersStayFast),
 		System:   runner.FastSystem(),
@@ -42,7 +49,6 @@ func stalledDomain() runner.Scenario {
 			}
 		},
 		FaultNames: []string{faults.FloodName, "marketing-rejected", runner.FaultDomain},
-		Expect:     40 * time.Second,
 	}
 	s.System.ReplyDeadline = 3 * slowDot
 	// Marketing waits while its lane is rejected.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"mailproof/fakes/resendapi"
@@ -27,27 +26,34 @@ const (
 // state. Those of the last release are then replaced one at a time, and rolled back once. Those of an older release are
 // all stopped before today's start. Either way, an old mail service is killed, so today's must finish its claims.
 func upgrade() runner.Scenario {
-	rolling := []string{
-		faultEveryState, faultMigrated, "notifyd-replaced", "bookingd-replaced", faultKilledAndReplaced, "last-bookingd-replaced",
-		faultOldDeadLetter, "notifyd-rolled-back", "bookingd-rolled-back",
+	s := runner.Scenario{
+		Name:        "upgrade",
+		Title:       "the services of an earlier release are replaced, with emails in every state",
+		Setup:       upgradeSetup,
+		Unavailable: func(ctx context.Context, v runner.Variant) error { return targets.CheckRelease(ctx, v.Release) },
+		Expect:      60 * time.Second,
 	}
-	s := infraScenario("upgrade", "the services of an earlier release are replaced, with emails in every state",
-		append(slices.Clone(rolling), faultAllReplaced)...)
-	s.FaultsOf = func(v runner.Variant) []string {
-		if v.Release == targets.LastRelease() {
-			return rolling
-		}
-		return []string{faultEveryState, faultAllReplaced, faultOldDeadLetter}
-	}
-	s.Exclusive = false // the services are the variant's own
-	s.Variants = nil
 	for _, release := range targets.Releases() {
 		for _, v := range []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce(), runner.IdempotentHTTP()} {
 			v.Release = release
 			s.Variants = append(s.Variants, v)
 		}
 	}
-	s.Unavailable = func(ctx context.Context, v runner.Variant) error { return targets.CheckRelease(ctx, v.Release) }
+	return s
+}
+
+func upgradeFaultNames(release string) []string {
+	if release != targets.LastRelease() {
+		return []string{faultEveryState, faultAllReplaced, faultOldDeadLetter}
+	}
+	return []string{
+		faultEveryState, faultMigrated, "notifyd-replaced", "bookingd-replaced", faultKilledAndReplaced, "last-bookingd-replaced",
+		faultOldDeadLetter, "notifyd-rolled-back", "bookingd-rolled-back",
+	}
+}
+
+func upgradeSetup(v runner.Variant, _ uint64) runner.Setup {
+	s := inTurnSetup(upgradeFaultNames(v.Release)...)
 	s.Checks = append(runner.EveryEmail(), "faults-under-load", "readiness-follows-outage", "expiry-is-honoured", "cancel-is-honoured")
 	s.System.MailServices, s.System.BookingServices = 2, 2
 	// Sessions are held until the process is killed.
@@ -61,9 +67,9 @@ func upgrade() runner.Scenario {
 	}
 	s.Faults = func(env *runner.Env) []faults.Fault {
 		if env.Parts.Admin == nil {
-			return impossibleFaults(env, s.FaultsOf(env.Variant), "the target has no earlier release")
+			return impossibleFaults(env, s.FaultNames, "the target has no earlier release")
 		}
-		return append([]faults.Fault{everyState(env.Mail, env.Variant.HTTP)}, outagesInTurn(env, upgradeSteps(env)...)...)
+		return append([]faults.Fault{everyState(env.Mail, env.Variant.HTTP)}, env.InTurn(upgradeSteps(env)...)...)
 	}
 	return s
 }

@@ -42,8 +42,8 @@ func TestOnlyTheLastReleaseRunsBesideTodays(t *testing.T) {
 	s := upgrade()
 	for _, v := range s.Variants {
 		isLast := v.Release == targets.LastRelease()
-		require.Equal(t, isLast, slices.Contains(s.FaultsOf(v), faultMigrated), v.Name())
-		require.Equal(t, isLast, slices.Contains(s.FaultsOf(v), "notifyd-rolled-back"), v.Name())
-		require.Equal(t, !isLast, slices.Contains(s.FaultsOf(v), faultAllReplaced), v.Name())
+		require.Equal(t, isLast, slices.Contains(s.For(v, 1).FaultNames, faultMigrated), v.Name())
+		require.Equal(t, isLast, slices.Contains(s.For(v, 1).FaultNames, "notifyd-rolled-back"), v.Name())
+		require.Equal(t, !isLast, slices.Contains(s.For(v, 1).FaultNames, faultAllReplaced), v.Name())
 	}
 }

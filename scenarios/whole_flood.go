@@ -20,34 +20,31 @@ const wholeFloodName = "whole-flood"
 // The mail server replies at once, unless it must slow down to keep a backlog during the upload.
 //
 // Each run draws a schedule, like any that a user writes (see examples/schedules), and takes its settings, faults and
-// checks from that schedule. System, FaultNames and Checks below only describe such a run, for the reference.
+// checks from that schedule.
 func wholeFlood() runner.Scenario {
 	return runner.Scenario{
-		Name:           wholeFloodName,
-		Title:          "with default settings, 50,000 marketing emails are sent to the end while customers book, processes are killed, replies are lost and cancellations arrive before their confirmation",
-		Proves:         []string{"AC3", "AC6", "M6-10", "M6-12", "OB-01", "OB-04", "OB-11"},
-		Variants:       []runner.Variant{runner.DefaultPolicies(), runner.AtMostOnce(), runner.IdempotentHTTP()},
-		System:         runner.NotifydDefaults(),
-		Drawn:          drawWholeFlood,
-		FaultNames:     []string{faults.FloodName, faults.ReplyLostName, faults.KilledAfterStoringName, faults.KilledBeforeStoringName, faults.CustomersCancelName},
-		Checks:         append(wholeFloodChecks(runner.DefaultPolicies()), wholeFloodValidity()...),
-		ValidityChecks: wholeFloodValidity(),
-		Expect:         150 * time.Second,
-		Alone:          true,
-		RunsFirst:      true,
+		Name:      wholeFloodName,
+		Title:     "with default settings, 50,000 marketing emails are sent to the end while customers book, processes are killed, replies are lost and cancellations arrive before their confirmation",
+		Proves:    []string{"AC3", "AC6", "M6-10", "M6-12", "OB-01", "OB-04", "OB-11"},
+		Variants:  []runner.Variant{runner.DefaultPolicies(), runner.AtMostOnce(), runner.IdempotentHTTP()},
+		Schedule:  drawWholeFlood,
+		Expect:    150 * time.Second,
+		Cost:      runner.BaseCost,
+		Alone:     true,
+		RunsFirst: true,
 	}
 }
 
-// wholeFloodChecks are the assertions. A run takes them from its schedule, and a test keeps both lists equal.
+// wholeFloodChecks are the assertions beside those of [runner.EveryEmail], which say above all that no email is missing
+// without an alert, and that none arrives twice against its policy.
 func wholeFloodChecks(v runner.Variant) []string {
-	all := append(
-		runner.EveryEmail(),                 // above all: no email is missing without an alert, and none arrives twice against its policy
+	all := []string{
 		"cancel-is-honoured",                // no attempt begins after its cancellation was stored
 		"cancel-is-prompt",                  // nor more than 15 s after it was acknowledged
 		scenariocheck.CancellationsOvertake, // the run is INVALID unless some cancellation did arrive before its confirmation
 		"campaign-delivered",                // the marketing emails arrive too
 		scenariocheck.AllTicketsFast,        // the P95 of the tickets that were not cancelled is below 5 s, whatever fault they met
-	)
+	}
 	if !v.HTTP { // the log reader resolves what the kills and the lost replies leave unresolved
 		all = append(all, scenariocheck.NothingStaysUnknown, scenariocheck.ExactlyOnce)
 	}
@@ -62,7 +59,7 @@ func wholeFloodValidity() []string {
 	}
 }
 
-func drawWholeFlood(v runner.Variant, seed uint64) *runner.Schedule {
+func drawWholeFlood(v runner.Variant, seed uint64) runner.Schedule {
 	s := rapid.Custom(func(t *rapid.T) runner.Schedule {
 		// rapid prefers small numbers, but moments must be uniform.
 		moments := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "moments"), seed))
@@ -71,6 +68,7 @@ func drawWholeFlood(v runner.Variant, seed uint64) *runner.Schedule {
 			Variant:         v.Name(),
 			DefaultSettings: true,
 			Marketing:       scenariocheck.FloodMails, // 50,000
+			Checks:          append(wholeFloodChecks(v), wholeFloodValidity()...),
 			WholeCampaign:   true,
 			Generated:       drawWholeFloodCustomers(t),
 			Faults:          drawWholeFloodFaults(t, moments),
@@ -80,7 +78,7 @@ func drawWholeFlood(v runner.Variant, seed uint64) *runner.Schedule {
 	if !v.HTTP { // SMTP has no idempotency key, so "notifyd unknown reconcile --postfix-log" reads the server's log
 		s.Reconcile = runner.ByPostfixLog
 	}
-	return &s
+	return s
 }
 
 // drawWholeFloodCustomers is the load beside the campaign: ten customers a second, until the campaign has ended.

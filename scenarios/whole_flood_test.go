@@ -30,10 +30,9 @@ func TestEachSeedOfTheWholeFloodAimsEachFaultAtATicket(t *testing.T) {
 			}
 			require.GreaterOrEqual(t, aimed[faults.KilledAfterStoringName]+aimed[faults.KilledBeforeStoringName], 3)
 			require.Subset(t, s.Checks, Criteria()[8].By)
-			require.Equal(t, append(wholeFloodChecks(v), scenariocheck.FloodIsWhole, scenariocheck.FaultsHitTickets), s.Checks)
+			require.Equal(t, slices.Concat(runner.EveryEmail(), wholeFloodChecks(v), []string{scenariocheck.FloodIsWhole, scenariocheck.FaultsHitTickets}), s.Checks)
 			require.Equal(t, 50_000, s.Schedule.Marketing)
 			require.Nil(t, s.Undelivered)
-			require.Equal(t, wholeFlood().Title, s.Title, "the report says what the scenario does")
 			require.Equal(t, 2, s.System.MailServices)
 			require.Empty(t, s.Schedule.Warnings())
 		}
@@ -54,8 +53,8 @@ func TestTheWholeFloodIsAScheduleThatAUserCanWrite(t *testing.T) {
 	require.Empty(t, example.Warnings())
 	scenario, err := example.Scenario("example")
 	require.NoError(t, err)
-	require.Equal(t, wholeFloodChecks(runner.AtMostOnce()), scenario.Checks, "a user's flood may be smaller, and have other faults")
-	require.Equal(t, drawn.System, scenario.System)
+	require.Equal(t, append(runner.EveryEmail(), wholeFloodChecks(runner.AtMostOnce())...), scenario.Sample().Checks, "a user's flood may be smaller, and have other faults")
+	require.Equal(t, drawn.System, scenario.Sample().System)
 }
 
 func TestAGateSavedWithTheFormerCombinedTestIsJudgedByIt(t *testing.T) {

@@ -80,13 +80,14 @@ func TestInstallationHasTheServicesOfEachScenario(t *testing.T) {
 	plain, ok := targets.Beside()
 	require.True(t, ok)
 	for _, s := range scenarios.All(scenarios.Draw{}) {
-		config := targets.BuildConfig{Monolith: s.System.Monolith, ShiftableClock: len(s.System.Clocks) > 0}
-		if s.System.CrashPoints {
+		system := s.Sample().System
+		config := targets.BuildConfig{Monolith: system.Monolith, ShiftableClock: len(system.Clocks) > 0}
+		if system.CrashPoints {
 			config.Tags = []string{"failpoint"}
 		}
 		built, err := targets.Build(t.Context(), config)
 		require.NoError(t, err, s.Name)
-		require.Equal(t, s.System.CrashPoints || config.ShiftableClock, built != plain, s.Name)
+		require.Equal(t, system.CrashPoints || config.ShiftableClock, built != plain, s.Name)
 		if s.Name == "upgrade" {
 			require.ErrorIs(t, s.Unavailable(t.Context(), s.Variants[0]), targets.ErrNoSource)
 		}

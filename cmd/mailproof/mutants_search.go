@@ -41,7 +41,7 @@ func plantedDefects(chosen []mutants.Mutant) (all []defect, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, defect{Mutant: m, scenario: s, root: ".", monolith: s.System.Monolith})
+		all = append(all, defect{Mutant: m, scenario: s, root: ".", monolith: s.Sample().System.Monolith})
 	}
 	return all, nil
 }

@@ -14,12 +14,13 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/harness/runner"
+	"mailproof/scenarios"
 )
 
 func TestAnEnvThatNoServiceReadsGetsAWarning(t *testing.T) {
 	t.Parallel()
 	env := []string{"NOTIFYD_TICKET_PREFECH=50", "MONOLITHD_LEASE=1m", "NOTIFYD_LEASE=1m", "NOTIFYD_SMTP_TLS=starttls", "GOGC=50"}
-	warnings := ignoredEnv(env, []runner.Scenario{{}})
+	warnings := ignoredEnv(env, scenarios.All(scenarios.Draw{})[:1])
 	require.Len(t, warnings, 2)
 	require.Contains(t, warnings[0], `did you mean "NOTIFYD_TICKET_PREFETCH"?`)
 	require.Contains(t, warnings[1], "MONOLITHD_LEASE")
@@ -65,7 +66,7 @@ func TestAScheduleWithAFaultForApplicationsIsRefusedWithItsOwner(t *testing.T) {
 			require.ErrorContains(t, load(f.Name), "mine.json: a schedule cannot use the fault "+f.Name)
 		}
 	}
-	require.ErrorContains(t, load("replies-lost"), `only in "mailproof test"; use "reply-lost" instead`)
-	require.ErrorContains(t, load("killed-at-random"), `only in "mailproof test"; use "mail-service-killed" instead`)
+	require.ErrorContains(t, load("replies-lost"), `only in "mailproof test"; did you mean "reply-lost"`)
+	require.ErrorContains(t, load("killed-at-random"), `only in "mailproof test"; did you mean "kill-at-random"`)
 	require.ErrorContains(t, load("reply-lots"), `no fault is called "reply-lots"`)
 }

@@ -39,12 +39,13 @@ func envWarnings(env, services []string) (warnings []string) {
 // ignoredEnv names each --env that has no effect on the scenarios, or on further services.
 func ignoredEnv(env []string, chosen []runner.Scenario, services ...string) (warnings []string) {
 	for _, s := range chosen {
-		if s.System.Monolith {
+		system := s.Sample().System
+		if system.Monolith {
 			services = append(services, servicesOf(monolith)...)
 		} else {
 			services = append(services, servicesOf(pipeline)...)
 		}
-		if s.System.NeedsSweeper && slices.Contains(env, "NOTIFYD_SWEEPER=off") {
+		if system.NeedsSweeper && slices.Contains(env, "NOTIFYD_SWEEPER=off") {
 			warnings = append(warnings, "--env NOTIFYD_SWEEPER is ignored in "+s.Name+", whose faults need the sweeper")
 		}
 	}

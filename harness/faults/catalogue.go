@@ -29,6 +29,7 @@ const (
 	needsSMS     = NeedsPipeline | NeedsSMS | NeedsAttempt | NeedsDuration
 	needsLimit   = needsSession | NeedsOwnRun
 	needsOutage  = NeedsServers | NeedsDuration
+	needsDrain   = NeedsPipeline | needsSession | NeedsTurn | NeedsLongHold
 )
 
 // Saved schedules hold these names, so they keep their meaning.
@@ -41,8 +42,8 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "mail-service-killed", Text: "a notifyd or monolithd gets SIGKILL and is started again",
-		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Group: GroupKills, Certain: true, Interrupts: MailService,
-		Make: func(s Site, _ Params) Outage { return Killed(s.Sender) },
+		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Needs: NeedsTimes, Group: GroupKills, Certain: true, Interrupts: MailService,
+		Make: senderKilled,
 	},
 	{
 		Name: "killed-before-storing", Text: "a notifyd or monolithd is killed while it waits for the reply to DATA",
@@ -53,12 +54,14 @@ var catalogue = []Kind{
 		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Needs: needsSession, Group: GroupKills, Make: killedAt(smtp.StageStored),
 	},
 	{
-		Name: "kill-while-held", Text: "a notifyd or monolithd is killed again and again, at each stage of an SMTP session",
-		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
+		Name: "kill-while-held", Text: "a notifyd or monolithd is killed again and again, while the mail server holds its session at chosen stages",
+		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Needs: needsSession | NeedsOneSender | NeedsStages | NeedsTimes, Group: Unsearched,
+		Make: killedWhileHeld,
 	},
 	{
 		Name: "kill-at-random", Text: "a notifyd or monolithd is killed at random moments",
-		Harm: ev.Breaking(ev.Killed), Used: InScenarios,
+		Harm: ev.Breaking(ev.Killed), Used: BuiltIn, Needs: NeedsTimes, Group: Unsearched,
+		Make: senderKilled,
 	},
 	{
 		Name: "mail-service-paused", Text: "a notifyd or monolithd is paused, as by a long garbage collection",
@@ -71,7 +74,8 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "pause-while-held", Text: "a notifyd or monolithd is paused before its final dot, until another one has delivered the email",
-		Harm: ev.Breaking(ev.Paused), Used: InScenarios,
+		Harm: ev.Breaking(ev.Paused), Used: BuiltIn, Needs: needsSession | NeedsDuration | NeedsTimes, Group: Unsearched,
+		Make: pausedWhileHeld,
 	},
 	{
 		Name: "pause-after-claim", Text: "a notifyd is paused between its claim and MAIL FROM, until the log reader has had another one deliver the email",
@@ -97,32 +101,34 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "terminated-while-sending", Text: "a notifyd gets SIGTERM while three emails wait for their reply",
-		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+		Harm: ev.Breaking(ev.Stopped), Used: BuiltIn, Needs: needsDrain | NeedsOneSender, Group: Unsearched,
 		Make: func(s Site, _ Params) Outage {
 			return stopping(s.Sender, func(p Stoppable) Outage { return Drained(s.Mail, p, 3) })
 		},
 	},
 	{
 		Name: "terminated-in-stall", Text: "a notifyd gets SIGTERM while its database does not respond",
-		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+		Harm: ev.Breaking(ev.Stopped), Used: BuiltIn, Needs: NeedsPipeline | NeedsTurn | NeedsProxies | NeedsOneSender, Group: Unsearched,
 		Make: func(s Site, _ Params) Outage {
 			return stopping(s.Sender, func(p Stoppable) Outage { return terminatedInStall(s.Proxies.Postgres, s.Proxies.Kafka, p) })
 		},
 	},
 	{
 		Name: "terminated-twice", Text: "a notifyd gets a second SIGTERM while an email waits for its reply",
-		Harm: ev.Breaking(ev.Stopped), Used: InScenarios,
+		Harm: ev.Breaking(ev.Stopped), Used: BuiltIn, Needs: needsDrain | NeedsOneSender, Group: Unsearched,
 		Make: func(s Site, _ Params) Outage {
 			return stopping(s.Sender, func(p Stoppable) Outage { return StoppedAtOnce(s.Mail, p) })
 		},
 	},
 	{
-		Name: "clock-wrong", Text: "the wall clock of a service is wrong by hours",
-		Harm: ev.Breaking(ev.Changed), Used: InScenarios,
+		Name: "clock-wrong", Text: "the wall clocks of a bookingd and a notifyd are wrong by hours",
+		Harm: ev.Breaking(ev.Changed), Used: BuiltIn, Needs: NeedsPipeline | NeedsTurn, Group: Unsearched,
+		Make: clocksWrong,
 	},
 	{
 		Name: "started-before-parts", Text: "the services are started before Postgres, RabbitMQ and Kafka",
-		Harm: ev.Breaking(ev.Down, ev.Postgres, ev.RabbitMQ, ev.Kafka), Used: InScenarios, Unready: true,
+		Harm: ev.Breaking(ev.Down, ev.Postgres, ev.RabbitMQ, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline | NeedsServers | NeedsTurn, Group: Unsearched,
+		Make: startedBeforeServers, Unready: true,
 	},
 	{Name: "instance-stopped", Text: "one of two instances gets SIGTERM, and is not started again", Harm: ev.Breaking(ev.Stopped), Used: InScenarios},
 	{
@@ -200,7 +206,8 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "lose-250", Text: "the mail server stores emails; the reply is dropped, reset, never sent, or becomes a 502",
-		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: InScenarios,
+		Harm: ev.Breaking(ev.AnswerLost, ev.MailServer), Used: BuiltIn, Needs: NeedsAttempt | NeedsShare | NeedsOwnAddress | NeedsSettling, Group: Unsearched,
+		Place: lose250,
 	},
 	{
 		Name: "smtp-bounces", Text: "the SMTP server accepts emails, loses some 250s, and later sends bounces and complaints",
@@ -265,7 +272,8 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "smtp-session-ends", Text: "the mail server ends sessions around the final dot, each kind of email in its own way",
-		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: InScenarios,
+		Harm: ev.Breaking(ev.Cut, ev.MailServer), Used: BuiltIn, Needs: needsSession | NeedsOwnAddress | NeedsSettling, Group: Unsearched,
+		Place: sessionEnds,
 	},
 	{
 		Name: "rejected-451", Text: "the mail server replies to the final dot with 451",
@@ -457,7 +465,8 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "sms-replies-late", Text: "the SMS provider takes 300 ms for each SMS, before or after it has sent it",
-		Harm: ev.Breaking(ev.Slow, ev.SMSProvider), Used: InScenarios,
+		Harm: ev.Breaking(ev.Slow, ev.SMSProvider), Used: BuiltIn, Needs: needsSMS &^ NeedsDuration, Group: Unsearched,
+		Place: smsRepliesLate,
 	},
 	{
 		Name: "sms-refusals", Text: "the SMS provider rejects numbers, permanently or temporarily",
@@ -499,7 +508,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "postgres-connections-reset", Text: "all connections to Postgres are reset, four times",
-		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: InScenarios, Make: resets(ev.Postgres, 4, 500*time.Millisecond),
+		Harm: ev.Breaking(ev.Cut, ev.Postgres), Used: BuiltIn, Group: Unsearched, Make: resets(ev.Postgres, 4, 500*time.Millisecond),
 	},
 	{
 		Name: "each-statement-fails", Text: "each different statement of each process loses its connection once, before Postgres gets it",
@@ -531,37 +540,37 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "answer-lost-booking", Text: "Postgres commits a booking, and its response is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
-		Make: loses(ev.Postgres, proxy.Order{Statement: "commit", After: "INSERT INTO outbox", Count: 10}),
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline | NeedsTimes, Group: GroupAnswers,
+		Make: loses(ev.Postgres, proxy.Order{Statement: "commit", After: "INSERT INTO outbox"}),
 	},
 	{
 		Name: "answer-lost-order", Text: "Postgres commits an order of monolithd, and its response is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: InScenarios,
-		Make: loses(ev.Postgres, proxy.Order{Statement: "INSERT INTO orders", Count: 10}),
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsTimes, Group: Unsearched,
+		Make: loses(ev.Postgres, proxy.Order{Statement: "INSERT INTO orders"}),
 	},
 	{
 		Name: "answer-lost-relay-mark", Text: "Postgres marks an event as published, and its response is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
-		Make: loses(ev.Postgres, proxy.Order{Statement: "UPDATE outbox SET published_at", Count: 5}),
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline | NeedsTimes, Group: GroupAnswers,
+		Make: loses(ev.Postgres, proxy.Order{Statement: "UPDATE outbox SET published_at"}),
 	},
 	{
 		Name: "answer-lost-insert", Text: "Postgres inserts the row of an email, and its response is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
-		Make: loses(ev.Postgres, proxy.Order{Statement: "-- insert\n", Count: 5}),
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsPipeline | NeedsTimes, Group: GroupAnswers,
+		Make: loses(ev.Postgres, proxy.Order{Statement: "-- insert\n"}),
 	},
 	{
 		Name: "answer-lost-claim", Text: "Postgres stores a worker's claim, and its response is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Group: GroupAnswers,
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsTimes, Group: GroupAnswers,
 		Make: byTarget(
-			loses(ev.Postgres, proxy.Order{Statement: "-- claim\n", Tag: "UPDATE 1", Count: 10}),
-			loses(ev.Postgres, proxy.Order{Statement: "commit", After: "-- claim_group\n", Count: 10})),
+			loses(ev.Postgres, proxy.Order{Statement: "-- claim\n", Tag: "UPDATE 1"}),
+			loses(ev.Postgres, proxy.Order{Statement: "commit", After: "-- claim_group\n"})),
 	},
 	{
 		Name: "answer-lost-settle", Text: "Postgres stores that an email was accepted, and its response is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Group: GroupAnswers,
+		Harm: ev.Breaking(ev.AnswerLost, ev.Postgres), Used: BuiltIn, Needs: NeedsTimes, Group: GroupAnswers,
 		Make: byTarget(
-			loses(ev.Postgres, proxy.Order{Statement: "-- accepted\n", Tag: "SELECT 1", Count: 10}),
-			loses(ev.Postgres, proxy.Order{Statement: "-- accepted\n", Tag: "UPDATE 1", Count: 10})),
+			loses(ev.Postgres, proxy.Order{Statement: "-- accepted\n", Tag: "SELECT 1"}),
+			loses(ev.Postgres, proxy.Order{Statement: "-- accepted\n", Tag: "UPDATE 1"})),
 	},
 
 	// Kafka.
@@ -601,17 +610,17 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "kafka-connections-reset", Text: "the same as kafka-connections-cut",
-		Harm: ev.Breaking(ev.Cut, ev.Kafka), Used: InScenarios, Make: resets(ev.Kafka, 2, time.Second),
+		Harm: ev.Breaking(ev.Cut, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline, Group: Unsearched, Make: resets(ev.Kafka, 2, time.Second),
 	},
 	{
 		Name: "answer-lost-produce", Text: "Kafka stores events, and its response is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
-		Make: loses(ev.Kafka, proxy.Order{Statement: "Produce", Count: 5}),
+		Harm: ev.Breaking(ev.AnswerLost, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline | NeedsTimes, Group: GroupAnswers,
+		Make: loses(ev.Kafka, proxy.Order{Statement: "Produce"}),
 	},
 	{
 		Name: "answer-lost-offsets", Text: "Kafka stores the offsets of the bridge, and its response is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
-		Make: loses(ev.Kafka, proxy.Order{Statement: "OffsetCommit", Count: 5}),
+		Harm: ev.Breaking(ev.AnswerLost, ev.Kafka), Used: BuiltIn, Needs: NeedsPipeline | NeedsTimes, Group: GroupAnswers,
+		Make: loses(ev.Kafka, proxy.Order{Statement: "OffsetCommit"}),
 	},
 	{
 		Name: "kafka-rebalance", Text: "another consumer joins the group of the bridge, and leaves again",
@@ -627,17 +636,17 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "rabbitmq-follower-killed", Text: "a node that does not lead the ticket queue gets SIGKILL and is started again",
-		Harm: ev.Breaking(ev.Killed, ev.RabbitMQ), Used: InScenarios,
+		Harm: ev.Breaking(ev.Killed, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline | needsOutage | NeedsTurn, Group: Unsearched,
 		Make: func(s Site, p Params) Outage { return FollowerKilled(s.cluster(), p.Lasts) },
 	},
 	{
 		Name: "rabbitmq-majority-killed", Text: "two of three nodes get SIGKILL and are started again",
-		Harm: ev.Breaking(ev.Killed, ev.RabbitMQ), Used: InScenarios, Unready: true,
+		Harm: ev.Breaking(ev.Killed, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline | needsOutage | NeedsTurn, Group: Unsearched, Unready: true,
 		Make: func(s Site, p Params) Outage { return MajorityKilled(s.cluster(), p.meanwhile()) },
 	},
 	{
 		Name: "rabbitmq-leader-cut-off", Text: "the node that leads the ticket queue is isolated from its peers",
-		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: InScenarios,
+		Harm: ev.Breaking(ev.Stalled, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline | needsOutage | NeedsTurn, Group: Unsearched,
 		Make: func(s Site, p Params) Outage { return LeaderCutOff(s.cluster(), p.meanwhile()) },
 	},
 	{
@@ -686,7 +695,7 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "rabbitmq-connections-reset", Text: "the same as rabbitmq-connections-cut",
-		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InScenarios, Make: resets(ev.RabbitMQ, 2, time.Second),
+		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline, Group: Unsearched, Make: resets(ev.RabbitMQ, 2, time.Second),
 	},
 	{
 		Name: "rabbitmq-consumers-cancelled", Text: "the broker cancels the consumers of the ticket queue",
@@ -695,13 +704,13 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "rabbitmq-consumer-timeout", Text: "the broker closes the channel of a consumer whose email waits for its reply",
-		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: InScenarios,
+		Harm: ev.Breaking(ev.Cut, ev.RabbitMQ), Used: BuiltIn, Needs: needsDrain | NeedsServers, Group: Unsearched,
 		Make: func(s Site, _ Params) Outage { return ConsumersTimedOut(s.cluster(), s.Mail) },
 	},
 	{
 		Name: "answer-lost-confirm", Text: "RabbitMQ stores a message, and its confirm is lost",
-		Harm: ev.Breaking(ev.AnswerLost, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline, Group: GroupAnswers,
-		Make: loses(ev.RabbitMQ, proxy.Order{Statement: proxy.Confirm, Count: 5}),
+		Harm: ev.Breaking(ev.AnswerLost, ev.RabbitMQ), Used: BuiltIn, Needs: NeedsPipeline | NeedsTimes, Group: GroupAnswers,
+		Make: loses(ev.RabbitMQ, proxy.Order{Statement: proxy.Confirm}),
 	},
 	{
 		Name: "rabbitmq-leader-moved", Text: "another node takes the lead of the ticket queue",
@@ -756,11 +765,15 @@ var catalogue = []Kind{
 	},
 	{
 		Name: "duplicate-records", Text: "each event arrives again, byte for byte",
-		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+		Harm: ev.Breaking(ev.Input), Used: BuiltIn, Needs: NeedsPipeline | NeedsSettling, Group: Unsearched,
+		Place: func(s Site, _ Params) Fault { return &DuplicateRecords{Brokers: s.Brokers, Topic: s.Topic, Copies: 4} },
 	},
 	{
 		Name: "foreign-duplicate", Text: "each event arrives again from another producer, under another event id",
-		Harm: ev.Breaking(ev.Input), Used: InScenarios,
+		Harm: ev.Breaking(ev.Input), Used: BuiltIn, Needs: NeedsPipeline | NeedsSettling, Group: Unsearched,
+		Place: func(s Site, _ Params) Fault {
+			return &ForeignDuplicate{Brokers: s.Brokers, Topic: s.Topic, Member: "event_id"}
+		},
 	},
 	{Name: "data-lost", Text: "a database is replaced by its dump, or a broker's queues or topics are deleted", Harm: ev.Breaking(ev.Changed).Excusing("forgotten-send"), Used: InScenarios},
 	{

@@ -19,9 +19,11 @@ func TestEachFaultIsComplete(t *testing.T) {
 		require.NotEmpty(t, k.Text, k.Name)
 		require.NotEmpty(t, k.Effect, k.Name)
 		require.NotZero(t, k.Used, k.Name)
-		require.True(t, k.Make != nil || k.Used == InScenarios, "%s cannot be built", k.Name)
+		require.True(t, k.Make != nil || k.Place != nil || k.Used == InScenarios, "%s cannot be built", k.Name)
 		together := k.Used&InSchedules != 0 && k.Needs&NeedsServers == 0
-		require.Equal(t, together, k.Group != Alone, "group of %s", k.Name)
+		if k.Group != Unsearched {
+			require.Equal(t, together, k.Group != Alone, "group of %s", k.Name)
+		}
 	}
 	seen := map[string]bool{}
 	for _, k := range Catalogue() {
@@ -64,7 +66,7 @@ func TestTheManualSaysWhyTheSearchLacksAFault(t *testing.T) {
 	_, reasons, _ := strings.Cut(string(page), "### Why the search lacks them")
 	reasons, _, _ = strings.Cut(reasons, "###")
 	for _, k := range Kinds(BuiltIn) {
-		require.Equal(t, k.Used&InSchedules == 0, strings.Contains(reasons, docgen.Code(k.Name)), k.Name)
+		require.Equal(t, k.Used&InSchedules == 0 || k.Group == Unsearched, strings.Contains(reasons, docgen.Code(k.Name)), k.Name)
 	}
 }
 
@@ -87,12 +89,18 @@ func scenarioTable() string {
 }
 
 func inASchedule(k Kind) string {
-	words := map[Needs]string{NeedsPipeline: "pipeline", NeedsSMTP: "SMTP", NeedsHTTP: "API", NeedsDuration: "`lasts`", NeedsShare: "`share`", NeedsOwnAddress: "no shared addresses", NeedsDelay: "`delay`", NeedsRecipients: "`aimed_at`", NeedsBackup: "`backup`"}
+	words := map[Needs]string{
+		NeedsPipeline: "pipeline", NeedsSMTP: "SMTP", NeedsHTTP: "API", NeedsDuration: "`lasts`", NeedsShare: "`share`", NeedsOwnAddress: "no shared addresses", NeedsDelay: "`delay`", NeedsRecipients: "`aimed_at`", NeedsBackup: "`backup`",
+		NeedsOneSender: "`one_sender`", NeedsTimes: "`times`", NeedsStages: "`stages`", NeedsTurn: "`in_turn`",
+	}
 	var has []string
 	for _, need := range slices.Sorted(maps.Keys(words)) {
 		if k.Needs&need != 0 {
 			has = append(has, words[need])
 		}
+	}
+	if k.Place != nil {
+		has = append(has, "lasts throughout")
 	}
 	return strings.Join(has, ", ")
 }

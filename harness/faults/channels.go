@@ -8,6 +8,7 @@ import (
 	"mailproof/fakes/providers"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults/responses"
 	"mailproof/internal/sleep"
 )
 
@@ -89,4 +90,15 @@ func smsUndelivered(s Site, p Params) Outage {
 		return w, err
 	}
 	return o
+}
+
+// smsRepliesLate delays the SMS to two kinds of number, for long enough that a kill meets some.
+func smsRepliesLate(s Site, _ Params) Fault {
+	late := func(kind int, stage script.Stage) script.Rule {
+		prefix := responses.NumberPrefix(kind)
+		return script.On(stage, script.Delay).For(300 * time.Millisecond).To(prefix + "*").ID(prefix).Rule()
+	}
+	return SMSRules(SMSLateName, s.SMS, []script.Rule{
+		late(responses.LateBeforeNumber, providers.StageReserved), late(responses.LateAfterNumber, providers.StageStored),
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/textproto"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -149,25 +148,39 @@ func (v *victim) Restart(context.Context) error {
 	return nil
 }
 
-func TestKillWhileHeldRefusesAnOrderThatCannotWork(t *testing.T) {
-	f := NewKillWhileHeld(nil, &victim{}, []Kill{{Stage: smtp.StageEHLO}}, nil, new(sync.Mutex))
-	run := NewRun(f, clock)
+func asFault(o Outage) Background { return Sequence(clock, nil, o)[0].(Background) }
+
+func TestKillWhileHeldKillsOnceAtEachStageAndNamesWhatItHeld(t *testing.T) {
+	s := server(t, smtp.Plain)
+	v := startVictim(t, s)
+	stages := append([]script.Stage{smtp.StageDot}, KillStages()...)
+	run := NewRun(asFault(KilledWhileHeld(s, v, stages, noGap)), clock)
 	require.NoError(t, run.Inject(t.Context()))
-	require.Equal(t, evidence.Skipped, run.Record().Outcome)
+	require.NoError(t, run.Wait(t.Context()))
+	require.NoError(t, run.Remove(t.Context()))
+	require.NoError(t, run.Witness(t.Context()))
+	record := run.Record()
+	require.Equal(t, evidence.Installed, record.Outcome, record.Reason)
+	require.Equal(t, len(stages), record.Count)
+	require.EqualValues(t, len(stages), v.kills.Load())
+	require.Contains(t, record.Witness, "body 1, connect 1, data 1, dot 2, dot-discarded 1, ehlo 1, mail 1, rcpt 1, replied 1, stored 1")
+	require.NotEmpty(t, record.Keys)
+	require.NotEmpty(t, record.Held, "a session before the body has no key")
+	require.Empty(t, s.Rules())
 }
 
 func TestKillWhileHeldThatIsCutShortIsNoWitness(t *testing.T) {
 	s := server(t, smtp.Plain)
 	v := startVictim(t, s)
 	long := func() time.Duration { return time.Hour }
-	f := NewKillWhileHeld(s, v, []Kill{{Stage: smtp.StageMail}, {Stage: smtp.StageMail}}, long, new(sync.Mutex))
+	f := asFault(KilledWhileHeld(s, v, []script.Stage{smtp.StageMail, smtp.StageMail}, long))
 	run := NewRun(f, clock)
 	require.NoError(t, run.Inject(t.Context()))
 	testwait.Until(t, func() bool { n, _ := f.Progress(); return n == 1 }, "the fault has taken effect once")
 	require.NoError(t, run.Remove(t.Context()))
 	require.NoError(t, run.Witness(t.Context()))
 	require.Empty(t, run.Record().Witness)
-	require.Contains(t, run.Record().Reason, "1 of 2 kills")
+	require.Contains(t, run.Record().Reason, "1 of 2 outages")
 }
 
 // brokenVictim cannot be started again.
@@ -177,7 +190,7 @@ func (*brokenVictim) Kill(context.Context) error    { return nil }
 func (*brokenVictim) Restart(context.Context) error { return errors.New("no such file") }
 
 func TestVictimThatDoesNotStartAgainIsIndeterminate(t *testing.T) {
-	f := NewKillAtRandom(&brokenVictim{}, []time.Duration{1, 1}, new(sync.Mutex))
+	f := asFault(Killed(&brokenVictim{}))
 	run := NewRun(f, clock)
 	require.NoError(t, run.Inject(t.Context()))
 	require.NoError(t, run.Wait(t.Context()))
@@ -200,7 +213,7 @@ func (neverBack) Restart(context.Context) error {
 func TestRemoveReportsProcessThatDidNotStartAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // Restart sleeps until everything else waits for it
 		v := neverBack{killed: make(chan struct{})}
-		run := NewRun(NewKillAtRandom(v, []time.Duration{0}, new(sync.Mutex)), clock)
+		run := NewRun(asFault(Killed(v)), clock)
 		require.NoError(t, run.Inject(t.Context()))
 		<-v.killed
 		require.NoError(t, run.Remove(t.Context()))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 )
 
@@ -20,8 +21,10 @@ type Kind struct {
 	Used  Use
 	Needs Needs
 	// Make builds the fault for a system that runs. It is nil if only a scenario can build it, from
-	// its own customers or campaigns.
+	// its own customers or campaigns, or if Place does.
 	Make func(Site, Params) Outage
+	// Place builds a fault that is in place from before the first customer until the faults are removed.
+	Place func(Site, Params) Fault
 
 	// Group is the schedule in which the search first tries it. Those that are [Alone] share one, and come in turn.
 	Group Group
@@ -45,7 +48,7 @@ type Use uint8
 
 const (
 	InScenarios Use = 1 << iota // mailproof chaos
-	InSchedules                 // mailproof search, and schedule files
+	InSchedules                 // schedule files, and mailproof search unless its group is [Unsearched]
 
 	// BuiltIn are all faults of the [Catalogue]. No two of them have the same name.
 	BuiltIn = InScenarios | InSchedules
@@ -74,7 +77,7 @@ const (
 	NeedsList
 	// NeedsSweeper: it takes messages that only the sweeper replaces.
 	NeedsSweeper
-	// NeedsOneSender: it stops the only member of the bridge's group.
+	// NeedsOneSender: it stops the only member of the bridge's group, or takes any session to be that of its victim.
 	NeedsOneSender
 	// NeedsOwnAddress: the checks attribute its replies by the recipient, so no two customers may share one. Either
 	// the reply comes before the email's key, or it is about the account, and the sender counts those by address.
@@ -89,6 +92,18 @@ const (
 	NeedsLongDeadline
 	// NeedsOwnRun: it fills a capacity of the system, so the search adds no other fault and no full flood.
 	NeedsOwnRun
+	// NeedsTimes: it uses [Params.Times].
+	NeedsTimes
+	// NeedsStages: it uses [Params.Stages].
+	NeedsStages
+	// NeedsTurn: it begins with a system that works, under a load that goes on.
+	NeedsTurn
+	// NeedsLongHold: the send deadline must not end a session that it holds for some seconds.
+	NeedsLongHold
+	// NeedsProxies: it uses them, although it is aimed at a process.
+	NeedsProxies
+	// NeedsSettling: it must stay in place until no email is pending.
+	NeedsSettling
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -125,6 +140,9 @@ const (
 	GroupBusy     // the primary works, and is too slow for its emails
 	GroupScarce   // the lanes compete for connections and for a rate
 	GroupBlocked  // emails wait behind one domain, or at one instance
+
+	// Unsearched is for faults that only a written schedule has: see docs/reference/faults.md.
+	Unsearched
 )
 
 // Params is how strongly a fault is injected. A fault ignores what it has no use for.
@@ -138,9 +156,12 @@ type Params struct {
 	Share float64
 	// Recipients are addresses whose emails it affects at their first attempt, beside its Share.
 	Recipients []string
-	// Count of the answers that are lost, 0 for the fault's own number. Of those that fit, one in
-	// Every is lost.
-	Count, Every int
+	// Times is how often it kills, pauses or loses an answer; 0 for the fault's own number.
+	Times int
+	// Every: of the answers that fit, one in so many is lost; 0 means each.
+	Every int
+	// Stages are those of [KillStages] at which it kills, in this order.
+	Stages []script.Stage
 	// Wait limits the wait for a session or an answer. After it, the fault has no witness.
 	Wait time.Duration
 	// Queue is the one that a fault of a single queue stops; "" means the ticket queue.

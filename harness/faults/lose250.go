@@ -1,24 +1,24 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
 
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
+	"mailproof/fakes/smtp"
 )
 
 // Lose250 makes the mail server store an email and lose its reply, so the client never learns
 // the outcome (T6.7, RFC 1047). It works with SMTP and with the HTTP API.
 type Lose250 struct {
-	server    MailServer
-	target    string
-	losses    []Loss
-	rules     []string
-	installed map[string]bool // by rule
+	*MailRules
+	emails int
 }
 
 // Loss is one email whose answers are lost.
@@ -55,35 +55,55 @@ func DrawLosses(r *rand.Rand, recipients []string, share float64, kinds []script
 	return losses
 }
 
-// NewLose250 prepares the losses at a server; target names it in the report.
+// NewLose250 prepares one rule for each lost reply, which applies to one stored or deduplicated attempt.
+// target names the server in the report.
 func NewLose250(server MailServer, target string, losses []Loss) *Lose250 {
-	return &Lose250{server: server, target: target, losses: losses, installed: map[string]bool{}}
-}
-
-func (*Lose250) Name() string { return "lose-250" }
-
-func (l *Lose250) Target() string { return l.target }
-
-func (*Lose250) Available() error { return nil }
-
-// Inject installs one rule per lost reply. Each rule applies to one stored or deduplicated attempt.
-func (l *Lose250) Inject(context.Context) error {
-	for _, loss := range l.losses {
+	rules := &MailRules{Title: Lose250Name, Server: server, target: target}
+	for _, loss := range losses {
 		for n, kind := range loss.How {
-			id, err := l.server.AddRule(script.Rule{
-				ID:     fmt.Sprintf("lose-250:%s:%d", loss.Recipient, n+1),
+			rules.Rules = append(rules.Rules, script.Rule{
+				ID:     fmt.Sprintf("%s:%s:%d", Lose250Name, loss.Recipient, n+1),
 				Match:  script.Match{Recipient: loss.Recipient, Nth: script.Nth(n + 1)},
 				Action: lossOf(kind),
 				Count:  1,
 			})
-			if err != nil {
-				return fmt.Errorf("losing the 250 of %s: %w", loss.Recipient, err)
-			}
-			l.rules = append(l.rules, id)
-			l.installed[id] = true
 		}
 	}
-	return nil
+	return &Lose250{MailRules: rules, emails: len(losses)}
+}
+
+// lose250 spares the customers whose emails [sessionEnds] is about.
+func lose250(s Site, p Params) Fault {
+	recipients := slices.DeleteFunc(s.Recipients(), func(to string) bool {
+		return strings.HasPrefix(to, DeniedLater) || strings.HasPrefix(to, Disconnected)
+	})
+	target, ways := "smtp server", OverSMTP()
+	if s.HTTP {
+		target = "mail API"
+		ways = OverHTTP()
+	}
+	return NewLose250(s.Mail, target, DrawLosses(s.Rand(Lose250Name), recipients, cmp.Or(p.Share, 1), ways))
+}
+
+// The beginnings of the addresses whose emails the fault smtp-session-ends is about.
+const (
+	DeniedLater  = "denied-later"
+	Disconnected = "disconnected"
+)
+
+// sessionEnds lets SMTP sessions end in two ways after the server has stored the email.
+func sessionEnds(s Site, _ Params) Fault {
+	rules := []script.Rule{
+		{ID: "closes-after-250", Match: script.Match{Recipient: Disconnected + "*"}, Action: script.Action{Kind: script.Drop, Stage: smtp.StageReplied}},
+		{ID: "loses-first-250", Match: script.Match{Recipient: DeniedLater + "*", Nth: script.Nth(1)}, Action: script.Action{Kind: script.Drop, Stage: smtp.StageStored}},
+	}
+	if s.SendsAgain {
+		rules = append(rules, script.Rule{
+			ID: "rejects-next-attempt", Match: script.Match{Recipient: DeniedLater + "*", Nth: script.From(2)},
+			Action: script.Action{Kind: script.Reply, Stage: smtp.StageRcpt, Code: 550},
+		})
+	}
+	return &MailRules{Title: "smtp-session-ends", Server: s.Mail, Rules: rules}
 }
 
 func lossOf(kind script.Kind) script.Action {
@@ -97,22 +117,14 @@ func lossOf(kind script.Kind) script.Action {
 // badGateway promises nothing about the request (RFC 9110 15.6.3).
 const badGateway = 502
 
-// Remove removes the rules that have not been applied yet.
-func (l *Lose250) Remove(context.Context) error {
-	for _, id := range l.rules {
-		l.server.RemoveRule(id)
-	}
-	return nil
-}
-
 // Witness counts the attempts in the ledger that lost their reply to this fault. It returns an
 // error if only some of the drawn emails lost one.
 func (l *Lose250) Witness(context.Context) (Witness, error) {
 	by := map[string]int{}
 	keys, affected := map[string]bool{}, map[string]bool{}
 	n := 0
-	for _, a := range l.server.Ledger() {
-		if !l.lost(a) {
+	for _, a := range l.Server.Ledger() {
+		if !isLost(a) {
 			continue
 		}
 		n++
@@ -123,8 +135,8 @@ func (l *Lose250) Witness(context.Context) (Witness, error) {
 	switch {
 	case n == 0:
 		return Witness{}, nil
-	case len(affected) < len(l.losses):
-		return Witness{}, fmt.Errorf("%d of %d emails lost a response (%s)", len(affected), len(l.losses), tally(by))
+	case len(affected) < l.emails:
+		return Witness{}, fmt.Errorf("%d of %d emails lost a response (%s)", len(affected), l.emails, tally(by))
 	}
 	return Witness{
 		Text:  fmt.Sprintf("%d attempts of %d emails were kept and got no reply (%s)", n, len(keys), tally(by)),
@@ -132,9 +144,9 @@ func (l *Lose250) Witness(context.Context) (Witness, error) {
 	}, nil
 }
 
-func (l *Lose250) lost(a ledger.Attempt) bool {
+func isLost(a ledger.Attempt) bool {
 	return (a.Stored || a.Deduplicated) && (!a.ReplyWritten || a.Code == badGateway) &&
-		slices.ContainsFunc(a.Rules, func(id string) bool { return l.installed[id] })
+		slices.ContainsFunc(a.Rules, func(id string) bool { return strings.HasPrefix(id, Lose250Name+":") })
 }
 
 // tally writes counts as "dot 3, email 2".
@@ -145,3 +157,5 @@ func tally(by map[string]int) string {
 	}
 	return strings.Join(parts, ", ")
 }
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

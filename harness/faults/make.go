@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"mailproof/fakes/script"
@@ -26,6 +28,48 @@ func byTarget(pipeline, monolith maker) maker {
 	}
 }
 
+// senderKilled leaves the sender time to start and to send between two kills.
+func senderKilled(s Site, p Params) Outage {
+	o := Killed(s.Sender)
+	if p.Times > 1 {
+		o.Times = p.Times
+		o.Pause = Gaps(s.Rand(p.ID), 2*time.Second, 7*time.Second)
+	}
+	return o
+}
+
+// shortGaps draws the pauses of a fault that waits for a session anyway.
+func shortGaps(s Site, p Params) func() time.Duration {
+	return Gaps(s.Rand(p.ID), 200*time.Millisecond, time.Second)
+}
+
+func killedWhileHeld(s Site, p Params) Outage {
+	return KilledWhileHeld(s.Mail, s.Sender, slices.Repeat(p.Stages, max(1, p.Times)), shortGaps(s, p))
+}
+
+func pausedWhileHeld(s Site, p Params) Outage {
+	return PausedWhileHeld(s.Mail, s.Sender, max(1, p.Times), p.Lasts, shortGaps(s, p))
+}
+
+func startedBeforeServers(s Site, _ Params) Outage {
+	var all []Stoppable
+	for _, p := range s.Processes {
+		stoppable, ok := p.(Stoppable)
+		if !ok {
+			return Outage{Unavailable: errNotStoppable}
+		}
+		all = append(all, stoppable)
+	}
+	return StartedBefore(s.Stack, all, s.Unready, func(process string) []string {
+		if strings.HasPrefix(process, "notifyd") {
+			return []string{"database", "RabbitMQ", "Kafka"}
+		}
+		return []string{"database"} // the outbox waits for the rest
+	})
+}
+
+var errNotStoppable = errors.New("the target's processes cannot be asked to end")
+
 func killedAt(stage script.Stage) maker {
 	return func(s Site, p Params) Outage {
 		return AtStage(s.Mail, stage, p.Wait, s.Sender, func(held Pausable) Outage { return Killed(held) })
@@ -40,7 +84,7 @@ func pausedBeforeDot(s Site, p Params) Outage {
 func stopping(p Process, outage func(Stoppable) Outage) Outage {
 	stoppable, ok := p.(Stoppable)
 	if !ok {
-		return Outage{Unavailable: errors.New("the target's processes cannot be asked to end")}
+		return Outage{Unavailable: errNotStoppable}
 	}
 	return outage(stoppable)
 }
@@ -86,11 +130,15 @@ func resets(server evidence.Server, rounds int, pause time.Duration) maker {
 	}
 }
 
+// usualLosses is how many answers a fault loses without [Params.Times].
+const usualLosses = 2
+
 // loses loses the answers to a statement or request, given as it goes over the wire.
 func loses(server evidence.Server, usual proxy.Order) maker {
 	return func(s Site, p Params) Outage {
 		order := usual
-		order.Count, order.Every = cmp.Or(p.Count, usual.Count), p.Every
+		order.Count = cmp.Or(p.Times, usualLosses)
+		order.Every = p.Every
 		return AnswerLost("", string(server), s.Proxies.To(server), order, p.Wait)
 	}
 }

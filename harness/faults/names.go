@@ -18,6 +18,14 @@ const (
 	SMSRefusedName       = "sms-refusals"
 )
 
+// Names of faults for which a schedule is treated in a way of its own.
+const (
+	ClockWrongName      = "clock-wrong"
+	Lose250Name         = "lose-250"
+	OrderAnswerLostName = "answer-lost-order"
+	TopologyRemovedName = "rabbitmq-topology-removed"
+)
+
 // Names of the faults that can wait for the send of a ticket.
 const (
 	ReplyLostName           = "reply-lost"

@@ -111,7 +111,7 @@ func TestPauseWhileHeldWakesAWorkerWhoseMailIsGone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := server(t, smtp.Plain)
 			v := startSleeper(t, s, looks)
-			f := NewPauseWhileHeld(s, v, 3, 300*time.Millisecond, noGap)
+			f := asFault(PausedWhileHeld(s, v, 3, 300*time.Millisecond, noGap))
 			run := NewRun(f, clock)
 			require.NoError(t, run.Inject(t.Context()))
 			require.NoError(t, run.Wait(t.Context()))
@@ -122,7 +122,7 @@ func TestPauseWhileHeldWakesAWorkerWhoseMailIsGone(t *testing.T) {
 			require.Equal(t, 3, record.Count)
 			require.Len(t, record.Keys, 3)
 			require.EqualValues(t, 3, v.wakes.Load())
-			require.Contains(t, record.Witness, "process ids [4711]")
+			require.Contains(t, record.Witness, "process id 4711")
 			want, sent := 1, "; 0 of them sent it"
 			if !looks {
 				want, sent = 2, "; 3 of them sent it"
@@ -140,7 +140,7 @@ func TestPauseWhileHeldWakesAWorkerWhoseMailIsGone(t *testing.T) {
 func TestPauseWhileHeldThatIsCutShortLeavesTheProcessRunning(t *testing.T) {
 	s := server(t, smtp.Plain)
 	v := startSleeper(t, s, true)
-	f := NewPauseWhileHeld(s, v, 1, time.Hour, noGap)
+	f := asFault(PausedWhileHeld(s, v, 1, time.Hour, noGap))
 	run := NewRun(f, clock)
 	require.NoError(t, run.Inject(t.Context()))
 	testwait.Until(t, func() bool { return v.pauses.Load() == 1 }, "the process is paused")
@@ -154,7 +154,7 @@ func TestPauseWhileHeldThatIsCutShortLeavesTheProcessRunning(t *testing.T) {
 func TestPauseWhileHeldDoesNotCountASenderThatHadLeft(t *testing.T) {
 	s := server(t, smtp.Plain)
 	hung := &hungUp{server: s}
-	f := NewPauseWhileHeld(s, hung, 1, 0, noGap)
+	f := asFault(PausedWhileHeld(s, hung, 1, 0, noGap))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {

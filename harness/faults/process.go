@@ -89,21 +89,63 @@ func (p *heldProcess) Pause(ctx context.Context) error {
 
 // holdSession waits until the server holds a session of the process at a stage.
 func holdSession(ctx context.Context, server MailServer, process string, stage script.Stage, wait time.Duration) (script.Hold, error) {
-	rule, err := server.AddRule(script.Rule{
-		Match:  script.Match{Client: process + ".*"},
-		Action: script.Action{Kind: script.HoldUntilReleased, Stage: stage, For: script.Duration(holdBound)},
-		Count:  1,
-	})
+	rule, err := armHold(server, script.Match{Client: process + ".*"}, script.Action{Stage: stage})
 	if err != nil {
-		return script.Hold{}, fmt.Errorf("holding a session of %s: %w", process, err)
+		return script.Hold{}, err
 	}
-	defer server.RemoveRule(rule)
+	return awaitHold(ctx, server, rule, process, wait)
+}
+
+// armHold makes the server hold the next session that fits, at the stage of the action.
+func armHold(server MailServer, match script.Match, action script.Action) (script.Rule, error) {
+	action.Kind = script.HoldUntilReleased
+	action.For = script.Duration(holdBound)
+	rule := script.Rule{Match: match, Action: action, Count: 1}
+	var err error
+	rule.ID, err = server.AddRule(rule)
+	if err != nil {
+		return script.Rule{}, fmt.Errorf("holding a session at stage %s: %w", action.Stage, err)
+	}
+	return rule, nil
+}
+
+// awaitHold returns the session that a rule of [armHold] holds, and removes the rule.
+func awaitHold(ctx context.Context, server MailServer, rule script.Rule, process string, wait time.Duration) (script.Hold, error) {
+	defer server.RemoveRule(rule.ID)
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	sending := overdue.Begin(overdue.NextSend)
-	hold, err := server.AwaitHold(ctx, func(h script.Hold) bool { return h.Rule == rule })
+	hold, err := server.AwaitHold(ctx, func(h script.Hold) bool { return h.Rule == rule.ID })
 	if err != nil {
-		return script.Hold{}, sending.Ended(ctx, fmt.Errorf("no session of %s reached stage %s within %s: %w", process, stage, wait, err))
+		return script.Hold{}, sending.Ended(ctx, fmt.Errorf("no session of %s reached stage %s within %s: %w", process, rule.Action.Stage, wait, err))
 	}
 	return hold, nil
+}
+
+const (
+	// holdWait limits the wait until a session reaches the chosen stage. holdBound limits the hold,
+	// and is longer than any wait of the harness meanwhile.
+	holdWait  = 30 * time.Second
+	holdBound = 2 * time.Minute
+	// restartWait bounds a kill, and also the restart after it.
+	restartWait = 30 * time.Second
+)
+
+// killAndRestart kills p, calls between once it is gone, and starts it again. A
+// kill that was begun is completed even when ctx ends: a fault must not leave
+// the process dead.
+func killAndRestart(ctx context.Context, p Process, between func() error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restartWait)
+	defer cancel()
+	if err := p.Kill(ctx); err != nil {
+		return errors.Join(fmt.Errorf("killing %s: %w", p.Name(), err), between())
+	}
+	err := between()
+	// The time that between took is not the process's.
+	starting, stop := context.WithTimeout(context.WithoutCancel(ctx), restartWait)
+	defer stop()
+	if restart := p.Restart(starting); restart != nil {
+		err = errors.Join(err, fmt.Errorf("%w: starting %s again: %w", errNotRestored, p.Name(), restart))
+	}
+	return err
 }

@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/internal/sleep"
 )
 
 // Outage is one failure of a service, until the service works again.
@@ -33,6 +37,19 @@ type Outage struct {
 	// Cleanup restores the service after one of them has failed or was cut short;
 	// it must tolerate a service that works. May be nil.
 	Cleanup func(ctx context.Context) error
+
+	// Times is how often it takes place, in one record; 0 means once. Pause draws the time between two.
+	Times int
+	Pause func() time.Duration
+	// Await returns when the system is ready for the next Inject. May be nil.
+	Await func(ctx context.Context) error
+	// Summarize writes the text of a witness from those of each time. May be nil.
+	Summarize func(each []Witness) string
+}
+
+// Gaps returns an [Outage.Pause] that draws a time between lo and hi at each call.
+func Gaps(r *rand.Rand, lo, hi time.Duration) func() time.Duration {
+	return func() time.Duration { return lo + time.Duration(r.Int64N(int64(hi-lo))) }
 }
 
 // Sequence returns one fault per outage. They are injected together and take place one after
@@ -43,7 +60,7 @@ func Sequence(clock func() int64, settle func(ctx context.Context) error, outage
 	all := make([]Fault, len(outages))
 	for i, o := range outages {
 		s := &step{outage: o, clock: clock, settle: settle, before: before}
-		s.series = newSeries[Witness](o.Title, o.Target, 1, s.run)
+		s.series = newSeries[Witness](o.Title, o.Target, max(1, o.Times), s.run)
 		all[i] = s
 		if o.Unavailable == nil {
 			before = s.Done()
@@ -88,6 +105,27 @@ func (s *step) run(ctx context.Context) error {
 		}
 	}
 	s.from.Store(s.clock())
+	for i := range s.steps {
+		if i > 0 && !sleep.For(ctx, s.outage.Pause()) {
+			return ctx.Err()
+		}
+		if err := s.once(ctx); err != nil {
+			return err
+		}
+	}
+	if s.settle == nil {
+		return nil
+	}
+	return s.settle(ctx)
+}
+
+func (s *step) once(ctx context.Context) error {
+	if s.outage.Await != nil {
+		if err := s.outage.Await(ctx); err != nil {
+			s.to.Store(s.clock())
+			return err
+		}
+	}
 	seen, err := s.outage.Inject(ctx)
 	s.to.Store(s.clock())
 	if err == nil && s.outage.Restore != nil {
@@ -99,17 +137,14 @@ func (s *step) run(ctx context.Context) error {
 		return err
 	}
 	s.add(seen)
-	if s.settle == nil {
-		return nil
-	}
-	return s.settle(ctx)
+	return nil
 }
 
 // Remove ends the outage, and restores the service if that has not happened.
 func (s *step) Remove(ctx context.Context) error {
 	err := s.Task.Remove(ctx)
-	restored, _ := s.Progress()
-	if s.from.Load() == 0 || restored > 0 || s.outage.Cleanup == nil {
+	restored, of := s.Progress()
+	if s.from.Load() == 0 || restored == of || s.outage.Cleanup == nil {
 		return err
 	}
 	if cleanup := s.outage.Cleanup(ctx); cleanup != nil {
@@ -125,5 +160,19 @@ func (s *step) Witness(context.Context) (Witness, error) {
 	if len(seen) == 0 {
 		return Witness{}, err
 	}
-	return seen[0], nil
+	if len(seen) == 1 && s.outage.Summarize == nil {
+		return seen[0], nil
+	}
+	all := Witness{Text: fmt.Sprintf("%d times; the last time, %s", len(seen), seen[len(seen)-1].Text)}
+	if s.outage.Summarize != nil {
+		all.Text = s.outage.Summarize(seen)
+	}
+	for _, w := range seen {
+		all.Count += w.Count
+		all.Keys = append(all.Keys, w.Keys...)
+		all.Held = append(all.Held, w.Held...)
+	}
+	slices.Sort(all.Keys)
+	all.Keys = slices.Compact(all.Keys)
+	return all, nil
 }

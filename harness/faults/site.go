@@ -18,8 +18,13 @@ type Site struct {
 
 	// Monolith is set for monolithd, whose statements differ from those of the pipeline.
 	Monolith bool
+	// HTTP says that Mail is a mail API.
+	HTTP bool
+	// SendsAgain says that a ticket whose outcome is unknown gets another attempt.
+	SendsAgain bool
 	// Sender is a process that sends emails, and Front one that takes bookings.
 	Sender, Front Pausable
+	Processes     []targets.Process
 	Senders       int      // how many processes send
 	Vhost         string   // of its queues
 	Brokers       []string // Kafka
@@ -27,6 +32,10 @@ type Site struct {
 	MailTopic     string   // the events about emails
 	Users         Users
 	Runbook       Runbook
+	// Unready says which processes are not ready, and why.
+	Unready func() map[string]string
+	// Recipients returns the addresses of the customers who book during the faults.
+	Recipients func() []string
 	// Log and Webhooks tell the system what became of its emails.
 	Log      *ProviderLog
 	Webhooks *Webhooks

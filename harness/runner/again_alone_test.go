@@ -36,16 +36,18 @@ func TestVariantsAreAdmittedByTheirCost(t *testing.T) {
 // finding is a scenario whose n-th run ends with the n-th verdict.
 func finding(verdicts ...verify.Verdict) Scenario {
 	s, runs := named("finding", 20), 0
-	s.Faults = func(env *Env) []faults.Fault {
-		runs++
-		switch verdicts[runs-1] {
-		case verify.Fail:
-			env.Findings.Breach("on-time", "", "planted")
-		case verify.Invalid, verify.Undecided, verify.HarnessError:
-			env.Findings.find(verdicts[runs-1], "on-time", "", "planted")
+	s = s.With(func(s *Setup) {
+		s.Faults = func(env *Env) []faults.Fault {
+			runs++
+			switch verdicts[runs-1] {
+			case verify.Fail:
+				env.Findings.Breach("on-time", "", "planted")
+			case verify.Invalid, verify.Undecided, verify.HarnessError:
+				env.Findings.find(verdicts[runs-1], "on-time", "", "planted")
+			}
+			return nil
 		}
-		return nil
-	}
+	})
 	return s
 }
 

@@ -27,7 +27,7 @@ func snapshotOf(t *testing.T, read func(*changeLog) evidence.Final) (evidence.Fi
 	defer func() { _ = journal.Close() }()
 	log := &changeLog{record: func(evidence.Record) {}}
 	x := &variantRun{
-		runner: &Runner{}, scenario: Scenario{System: FastSystem()}, journal: journal, rested: true,
+		runner: &Runner{}, setup: Setup{System: FastSystem()}, journal: journal, rested: true,
 		clock: func() int64 { return time.Now().UnixNano() },
 		env:   &Env{changes: log, Target: &scriptedFinal{read: func() evidence.Final { return read(log) }}},
 	}

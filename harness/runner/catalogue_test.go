@@ -97,11 +97,12 @@ func TestRecoveryIsSkippedInContainers(t *testing.T) {
 func TestGraceOutlivesTheWindowOfAConsumer(t *testing.T) {
 	t.Parallel()
 	for _, s := range scenarios.All(scenarios.Draw{}) {
-		if s.System.SweepGrace < s.System.SendDeadline {
+		system := s.Sample().System
+		if system.SweepGrace < system.SendDeadline {
 			continue // its sweeper is to be early
 		}
-		window := time.Duration(cmp.Or(s.System.TicketPrefetch(), 10)) * s.System.SendDeadline
-		require.GreaterOrEqual(t, s.System.SweepGrace, window, s.Name)
+		window := time.Duration(cmp.Or(system.TicketPrefetch(), 10)) * system.SendDeadline
+		require.GreaterOrEqual(t, system.SweepGrace, window, s.Name)
 	}
 }
 
@@ -121,12 +122,14 @@ func TestDefaultPoliciesPromiseOneCopyOnlyWithTheDefaultTimers(t *testing.T) {
 	require.Contains(t, drawn.Checks, scenariocheck.ExactlyOnce)
 	require.NotContains(t, drawn.System.Env, runner.MarketingPolicy)
 
+	drawn.Schedule.Checks = nil // so that only those remain which any such schedule gets
+	require.Contains(t, drawn.Schedule.AllChecks(), scenariocheck.ExactlyOnce)
 	shortTimers := *drawn.Schedule
 	shortTimers.DefaultSettings = false
-	require.NotContains(t, shortTimers.Checks(), scenariocheck.ExactlyOnce)
+	require.NotContains(t, shortTimers.AllChecks(), scenariocheck.ExactlyOnce)
 	earlierVariant := *drawn.Schedule
 	earlierVariant.Variant = runner.AtLeastOnce().Name()
-	require.NotContains(t, earlierVariant.Checks(), scenariocheck.ExactlyOnce)
+	require.NotContains(t, earlierVariant.AllChecks(), scenariocheck.ExactlyOnce)
 }
 
 func TestAScheduleThatCannotFitIntoMemoryIsRefused(t *testing.T) {
@@ -136,7 +139,7 @@ func TestAScheduleThatCannotFitIntoMemoryIsRefused(t *testing.T) {
 		runner.Schedule
 		fits bool
 	}{
-		"the combined test":           {*fromCatalogue(t, "whole-flood").Drawn(runner.AtMostOnce(), 1), true},
+		"the combined test":           {fromCatalogue(t, "whole-flood").Schedule(runner.AtMostOnce(), 1), true},
 		"a whole campaign":            {runner.Schedule{Marketing: 170_000, WholeCampaign: true}, false},
 		"the same campaign, stopped":  {runner.Schedule{Marketing: 170_000}, true},
 		"the largest campaign":        {runner.Schedule{Marketing: runner.MostMarketing}, false},

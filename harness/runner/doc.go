@@ -1,16 +1,18 @@
 // Package runner runs the whole notification system while faults are injected, and evaluates the saved evidence.
 //
-// A [Scenario] is a value that says what is broken and what must hold. It runs once under each of its
-// policies: these are its variants. [Runner] takes each variant through the phases
+// A [Scenario] is a name, its variants, and a function that returns a [Schedule]: the load, the faults and the checks
+// of a variant, as data. The schedule is translated into a [Setup], which is what runs. A scenario that needs more
+// than a schedule can say returns its setup itself. [Runner] takes each variant through the phases
 //
 //	start → baseline → faults → heal → quiesce → evaluate
 //
 // A variant that reads Postfix's log also has the phase reconcile, after heal. [Evaluator] finds the
-// verdict from the saved files alone. A [Schedule] describes load and faults as data, and becomes a scenario.
+// verdict from the saved files alone.
 //
 // The package knows no scenario. Package scenarios lists them.
 //
-//	scenario.go    what a scenario can say
+//	scenario.go    scenarios and their variants
+//	setup.go       what one variant does
 //	launcher.go    starts the system, and gives the faults an [Env]
 //	job.go         what a variant needs of the machine; package queue decides when it starts
 //	phases.go      the phases

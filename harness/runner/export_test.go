@@ -24,7 +24,7 @@ var (
 	VariablesOf = variablesOf
 )
 
-func (s Schedule) Checks() []string                           { return s.checks() }
+func (s Schedule) AllChecks() []string                        { return s.checks() }
 func (s Schedule) MemoryProblem(free freememory.Amount) error { return s.memoryProblem(free) }
 func (s System) HasShortTimers() bool                         { return s.shortTimers }
 func (s System) TicketPrefetch() int                          { return s.ticketPrefetch() }

@@ -11,10 +11,13 @@ import (
 // email a second, in its services and in the shared servers.
 const BaseCost, emailCost = 0.25, 0.013
 
+// CostAt is the [Scenario.Cost] of a variant with so many customers a second.
+func CostAt(perSecond float64) float64 { return BaseCost + emailCost*perSecond }
+
 // job is what a variant of the scenario needs.
-func (s Scenario) job() queue.Job {
+func (s Scenario) job(load Load) queue.Job {
 	job := queue.Job{
-		Rank: s.rank(), Cores: cmp.Or(s.Cost, BaseCost+emailCost*s.Load.PerSecond), Takes: s.Expect,
+		Rank: s.rank(), Cores: cmp.Or(s.Cost, CostAt(load.PerSecond)), Takes: s.Expect,
 		Alone: s.Alone || s.RunsFirst, Exclusive: s.Exclusive,
 	}
 	if s.Serial {
@@ -23,9 +26,9 @@ func (s Scenario) job() queue.Job {
 	return job
 }
 
-// jobOf is the scenario's job, with its rank in this runner's queue.
-func (r *Runner) jobOf(s Scenario) queue.Job {
-	job := s.job()
+// jobOf is the variant's job, with its rank in this runner's queue.
+func (r *Runner) jobOf(s Scenario, v Variant) queue.Job {
+	job := s.job(s.For(v, r.Seed).Load)
 	if r.HasJobsOnOtherServers && job.Rank == queue.Breaking && !job.Alone {
 		job.Rank = queue.Ordinary
 	}
@@ -51,9 +54,9 @@ func (s Scenario) rank() queue.Rank {
 
 // RelayWait is how long the schedule's scheduled messages may wait after its faults, with nothing else to do.
 func (s Schedule) RelayWait() time.Duration {
-	var scenario Scenario
-	s.withOwnMessages(&scenario)
-	return scenario.relayWait
+	var setup Setup
+	s.withOwnMessages(&setup)
+	return setup.relayWait
 }
 
 // cues are the moments at which a variant lets others start. Each may be nil.

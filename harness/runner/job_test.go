@@ -33,6 +33,7 @@ func TestOtherVariantsStartWhenTheTimedTicketsOfTheFirstHaveArrived(t *testing.T
 			log := &callLog{}
 			var places []place
 			for _, s := range []Scenario{{Name: "other", Expect: time.Hour}, {Name: "alone", Alone: true}, {Name: "early", RunsEarly: true}, {RunsFirst: true}} {
+				s.Setup = small().Setup
 				places = append(places, place{scenario: s})
 			}
 			run := func(p place, c cues) summary.Scenario {
@@ -75,6 +76,7 @@ func TestAnExclusiveVariantRunsBesideTheJobsOfOtherServers(t *testing.T) {
 				{Name: "breaks", Exclusive: true, Expect: time.Second},
 				{Name: "breaks alone", Exclusive: true, Alone: true},
 			} {
+				s.Setup = small().Setup
 				places = append(places, place{scenario: s})
 			}
 			r := &Runner{Queue: queue.New(queue.Capacity{Jobs: 9, Cores: 2}), HasJobsOnOtherServers: sharesQueue}

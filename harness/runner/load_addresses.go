@@ -25,19 +25,18 @@ func reachable(v Variant, address string) string {
 }
 
 // planFor draws the workload of a variant, in which each address is [reachable].
-func (s Scenario) planFor(v Variant, seed uint64) (Plan, error) {
-	p, err := DrawPlan(seed, s.Name, s.Load)
+func (s Setup) planFor(scenario string, v Variant, seed uint64) (Plan, error) {
+	p, err := DrawPlan(seed, scenario, s.Load)
 	if err != nil {
 		return Plan{}, err
 	}
 	if s.Adjust != nil {
-		s.Adjust(&p, NewRand(seed, s.Name, "adjust"))
+		s.Adjust(&p, NewRand(seed, scenario, "adjust"))
 	}
-	p.DuringFaults = slices.Clone(p.DuringFaults) // those of a schedule are its own
 	for i, b := range p.DuringFaults {
 		p.DuringFaults[i].Recipient = reachable(v, b.Recipient)
 	}
-	p.Notifications = slices.Clone(p.Notifications)
+	p.Notifications = slices.Clone(p.Notifications) // those of a schedule are its own
 	for i, n := range p.Notifications {
 		p.Notifications[i].To = reachable(v, n.To)
 	}

@@ -33,10 +33,13 @@ const (
 	moreCalls     = 3
 )
 
-// WithFlood gives a scenario the system for [NewFullFlood].
-func WithFlood(s *Scenario) {
+// FloodTakes is the [Scenario.Expect] of a run with [NewFullFlood].
+const FloodTakes = 80 * time.Second
+
+// WithFlood gives a setup the system for [NewFullFlood]. Its scenario must run alone, and takes [FloodTakes].
+func WithFlood(s *Setup) {
 	s.MarketingWaiting = scenariocheck.FloodMails
-	s.Quiesce, s.Expect, s.Alone = 4*time.Minute, 80*time.Second, true
+	s.Quiesce = 4 * time.Minute
 	// Longer than the backlog lasts, also on a machine that takes ten minutes for
 	// the hand-over.
 	s.System.SweepGrace = 20 * time.Minute

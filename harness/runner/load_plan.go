@@ -98,6 +98,15 @@ type Plan struct {
 	Notifications []Notification
 }
 
+// recipients returns the addresses of the customers who come during the faults, in order of arrival.
+func (p Plan) recipients() []string {
+	all := make([]string, len(p.DuringFaults))
+	for i, b := range p.DuringFaults {
+		all[i] = b.Recipient
+	}
+	return all
+}
+
 // operations counts the customers' operations, distinct by name and email.
 func (p Plan) operations() int {
 	n := len(p.Baseline) + len(p.DuringFaults) + len(p.Notifications)
@@ -124,7 +133,7 @@ const maxLoad = 20 * time.Minute
 
 // reserve is the number of customers who come after the Bookings, if the faults have not ended by then.
 func (l Load) reserve() int {
-	if !l.UntilFaultsEnd {
+	if !l.UntilFaultsEnd || l.Bookings == 0 { // a schedule draws its customers itself
 		return 0
 	}
 	return max(0, int(l.PerSecond*maxLoad.Seconds())-l.Bookings)

@@ -45,6 +45,7 @@ const (
 type variantRun struct {
 	runner    *Runner
 	scenario  Scenario
+	setup     Setup
 	variant   Variant
 	clock     func() int64
 	dir       string
@@ -119,17 +120,17 @@ func (x *variantRun) open(ctx context.Context) error {
 	if err := os.MkdirAll(x.dir, 0o755); err != nil {
 		return fmt.Errorf("the variant's folder: %w", err)
 	}
-	if err := x.scenario.SaveSchedule(x.dir); err != nil {
+	if err := x.setup.SaveSchedule(x.dir); err != nil {
 		return err
 	}
 	var err error
-	x.plan, err = x.scenario.planFor(x.variant, x.seed())
+	x.plan, err = x.setup.planFor(x.scenario.Name, x.variant, x.seed())
 	if err != nil {
 		return err
 	}
 	x.arrivals = x.plan.operations()
-	if x.scenario.Load.UntilFaultsEnd {
-		x.arrivals = x.scenario.Minimums.Confirmed
+	if x.setup.Load.UntilFaultsEnd {
+		x.arrivals = x.setup.Minimums.Confirmed
 	}
 	if x.runner.NoTraffic {
 		x.plan = Plan{}
@@ -143,7 +144,7 @@ func (x *variantRun) open(ctx context.Context) error {
 	x.record(evidence.Record{T: x.clock(), Kind: evidence.KindMeta, Meta: x.meta()})
 	x.enter("start")
 	x.env, err = x.runner.Launcher.Open(ctx, EnvSpec{
-		Scenario: x.scenario.Name, Variant: x.variant, System: x.scenario.System, Seed: x.seed(),
+		Scenario: x.scenario.Name, Variant: x.variant, System: x.setup.System, Seed: x.seed(),
 		Plan: x.plan, Dir: x.dir, Record: x.record,
 	})
 	if err != nil {
@@ -153,7 +154,7 @@ func (x *variantRun) open(ctx context.Context) error {
 	x.env.Missed = x.findings.miss
 	x.env.States = &x.states
 	x.clients = NewClients(x.env.Target, x.clock, x.record)
-	for _, f := range x.scenario.Faults(x.env) {
+	for _, f := range x.setup.Faults(x.env) {
 		if slices.Contains(x.runner.DisabledFaults, f.Name()) {
 			f = faults.Disable(f)
 		}
@@ -162,7 +163,7 @@ func (x *variantRun) open(ctx context.Context) error {
 	return nil
 }
 
-func (x *variantRun) seed() uint64 { return cmp.Or(x.scenario.Seed, x.runner.Seed) }
+func (x *variantRun) seed() uint64 { return cmp.Or(x.setup.Seed, x.runner.Seed) }
 
 // record hands one piece of evidence to the journal, which remembers what it
 // refused: closing it returns the first such error.
@@ -175,25 +176,22 @@ func (x *variantRun) record(r evidence.Record) {
 }
 
 func (x *variantRun) meta() *evidence.Meta {
-	s := x.scenario
+	s := x.setup
 	minimums := s.Minimums
 	if s.Undelivered != nil {
-		minimums.Undelivered = s.Undelivered(x.variant, x.plan)
-	}
-	if s.FaultsOf != nil {
-		minimums.Faults = len(x.planned())
+		minimums.Undelivered = s.Undelivered(x.plan)
 	}
 	replyDeadline := cmp.Or(s.System.ReplyDeadline, s.System.SendDeadline)
 	if x.variant.HTTP {
 		replyDeadline = 0 // one limit covers the whole request
 	}
 	meta := &evidence.Meta{
-		Scenario: s.Name, Policy: x.variant.Policy, Server: x.variant.Server(), Seed: x.seed(),
+		Scenario: x.scenario.Name, Policy: x.variant.Policy, Server: x.variant.Server(), Seed: x.seed(),
 		MaxAttempts: s.System.MaxAttempts, RetryDelays: s.System.RetryDelays, Lease: s.System.Lease,
 		Minimums: minimums, Invariants: s.Checks,
 		Params: map[string]string{
 			verify.ParamFormat:          strconv.Itoa(summary.Format),
-			paramTitle:                  s.Title,
+			paramTitle:                  x.scenario.Title,
 			paramVariant:                x.variant.Name(),
 			evidence.ParamArrivals:      strconv.Itoa(x.arrivals),
 			evidence.ParamSendDeadline:  s.System.SendDeadline.String(),
@@ -206,7 +204,7 @@ func (x *variantRun) meta() *evidence.Meta {
 			evidence.ParamSweepGrace:    cmp.Or(s.System.SweepGrace, NotifydDefaults().SweepGrace).String(),
 			evidence.ParamSuppresses:    "true",
 			evidence.ParamSubject:       "booking",
-			evidence.ParamFaults:        strings.Join(x.planned(), ","),
+			evidence.ParamFaults:        strings.Join(s.FaultNames, ","),
 		},
 	}
 	meta.Params[evidence.ParamTicketSweepGrace] = s.System.ticketSweepGrace().String()
@@ -256,13 +254,6 @@ func (x *variantRun) meta() *evidence.Meta {
 	return meta
 }
 
-func (x *variantRun) planned() []string {
-	if x.scenario.FaultsOf != nil {
-		return x.scenario.FaultsOf(x.variant)
-	}
-	return x.scenario.FaultNames
-}
-
 func (x *variantRun) phases(ctx context.Context) error {
 	if err := errors.Join(x.clients.possible(x.plan), x.clients.announce(x.plan)); err != nil {
 		return err
@@ -300,7 +291,7 @@ func (x *variantRun) enter(phase string) {
 // baseline shows that the undisturbed system works; if it does not, what
 // follows says nothing about faults.
 func (x *variantRun) baseline(ctx context.Context) error {
-	if x.scenario.MeasureCPU {
+	if x.setup.MeasureCPU {
 		x.usage.begin(x.env.Target.Processes())
 		sleep.For(ctx, idleStretch)
 		x.usage.end()
@@ -330,18 +321,18 @@ func (x *variantRun) injectFaults(ctx context.Context) error {
 		}
 	}
 	x.loadBegan = x.clock()
-	if x.scenario.Load.UntilFaultsEnd {
+	if x.setup.Load.UntilFaultsEnd {
 		x.driveUntilFaultsEnd(ctx)
 	} else {
 		x.clients.Drive(ctx, x.loadBegan, x.plan.DuringFaults, nil, x.plan.Notifications...)
 		x.awaitFaults(ctx)
 	}
-	if x.scenario.FaultsUntilSettled {
+	if x.setup.FaultsUntilSettled {
 		x.awaitIdle(ctx, x.quiesceBound(), x.mails)
 	}
 	x.usage.end()
 	x.showProvisional()
-	tooFew := x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed)
+	tooFew := x.clients.confirmed.Load() < int64(x.setup.Minimums.Confirmed)
 	if gaveUp := x.clients.gaveUp.Load(); gaveUp != nil && tooFew {
 		x.noteTimeout(gaveUp, nil)
 	}
@@ -359,7 +350,7 @@ func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 		<-injected
 		waiting, cancel := context.WithTimeout(driving, minimumTimeout)
 		defer cancel()
-		for x.clients.confirmed.Load() < int64(x.scenario.Minimums.Confirmed) && sleep.For(waiting, PollEvery) {
+		for x.clients.confirmed.Load() < int64(x.setup.Minimums.Confirmed) && sleep.For(waiting, PollEvery) {
 			continue
 		}
 	}()
@@ -370,7 +361,7 @@ func (x *variantRun) driveUntilFaultsEnd(ctx context.Context) {
 
 // awaitFaults waits until all faults have ended, or until one step has timed out: the others may wait for it.
 func (x *variantRun) awaitFaults(ctx context.Context) {
-	timeout := cmp.Or(x.scenario.FaultTimeout, DefaultFaultTimeout)
+	timeout := cmp.Or(x.setup.FaultTimeout, DefaultFaultTimeout)
 	for _, f := range x.runs {
 		if err := x.awaitFault(ctx, f, timeout); err != nil {
 			x.findings.find(verify.Invalid, "faults", "", fmt.Sprintf("each step of the faults ends within %s: %v", timeout, err))
@@ -506,7 +497,7 @@ func (x *variantRun) close(ctx context.Context) error {
 }
 
 func (x *variantRun) quiesceBound() time.Duration {
-	return cmp.Or(x.scenario.Quiesce, time.Minute) + x.scenario.relayWait
+	return cmp.Or(x.setup.Quiesce, time.Minute) + x.setup.relayWait
 }
 
 func (x *variantRun) noteError(err error) {

@@ -16,18 +16,20 @@ import (
 // withSteps is a sequence of steps that take so long. Its Bookings alone would last for 10 s.
 func withSteps(launcher *fakeLauncher, lengths ...time.Duration) Scenario {
 	s := small()
-	s.Load = Load{Bookings: 20, PerSecond: 2, UntilFaultsEnd: true}
-	s.FaultTimeout = 30 * time.Second
-	s.Checks = append(s.Checks, "faults-under-load")
-	s.Faults = func(*Env) []faults.Fault {
-		var steps []faults.Outage
-		for i, length := range lengths {
-			steps = append(steps, faults.Outage{Title: fmt.Sprint("step-", i), Inject: func(ctx context.Context) (faults.Witness, error) {
-				return faults.Witness{Text: "seen", Count: 1}, waitFor(ctx, length)
-			}})
+	s = s.With(func(s *Setup) {
+		s.Load = Load{Bookings: 20, PerSecond: 2, UntilFaultsEnd: true}
+		s.FaultTimeout = 30 * time.Second
+		s.Checks = append(s.Checks, "faults-under-load")
+		s.Faults = func(*Env) []faults.Fault {
+			var steps []faults.Outage
+			for i, length := range lengths {
+				steps = append(steps, faults.Outage{Title: fmt.Sprint("step-", i), Inject: func(ctx context.Context) (faults.Witness, error) {
+					return faults.Witness{Text: "seen", Count: 1}, waitFor(ctx, length)
+				}})
+			}
+			return faults.Sequence(launcher.clock, nil, steps...)
 		}
-		return faults.Sequence(launcher.clock, nil, steps...)
-	}
+	})
 	return s
 }
 
@@ -40,11 +42,13 @@ func TestEachStepOfASequenceHasItsOwnTimeoutAndCustomers(t *testing.T) {
 
 func TestEachStepOfOneFaultHasItsOwnTimeout(t *testing.T) {
 	s := small()
-	s.FaultTimeout = 30 * time.Second
-	s.Faults = func(*Env) []faults.Fault {
-		put := func(context.Context, int) (string, error) { return "events", nil }
-		return []faults.Fault{faults.NewInputs("inputs", 25*time.Second, 3, put)}
-	}
+	s = s.With(func(s *Setup) {
+		s.FaultTimeout = 30 * time.Second
+		s.Faults = func(*Env) []faults.Fault {
+			put := func(context.Context, int) (string, error) { return "events", nil }
+			return []faults.Fault{faults.NewInputs("inputs", 25*time.Second, 3, put)}
+		}
+	})
 	sum, _ := inBubble(t, &fakeLauncher{settle: 100 * time.Millisecond}, s, nil)
 	require.Equal(t, verify.Pass, sum.Verdict, "%v", only(t, sum).Findings)
 }

@@ -26,10 +26,10 @@ type Arrivals struct {
 
 // showProvisional adds the figures to the status, if the variant has a whole campaign.
 func (x *variantRun) showProvisional() {
-	if x.scenario.wholeCampaign == 0 {
+	if x.setup.wholeCampaign == 0 {
 		return
 	}
-	figures := provisionalOf(x.env.Mail.Ledger(), x.scenario.wholeCampaign, x.timedTickets())
+	figures := provisionalOf(x.env.Mail.Ledger(), x.setup.wholeCampaign, x.timedTickets())
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.provisional = &figures

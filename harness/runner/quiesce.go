@@ -72,7 +72,7 @@ func (x *variantRun) awaitIdle(ctx context.Context, bound time.Duration, ask fun
 		}
 		r.still = time.Duration(now - moved)
 		x.showStill(r.still)
-		isStalled := x.runner.EndStalled && r.still >= x.stallAfter()+x.scenario.System.SweepGrace+x.scenario.relayWait
+		isStalled := x.runner.EndStalled && r.still >= x.stallAfter()+x.setup.System.SweepGrace+x.setup.relayWait
 		over := time.Duration(now-start) >= bound || isStalled
 		switch {
 		case empty >= IdlePolls+r.polls:
@@ -151,8 +151,8 @@ func (x *variantRun) signOfLife(pending map[string]string) string {
 // stallAfter is how long a working system may show no sign of life: an email may
 // be waiting for its longest delay, or for a lease to run out.
 func (x *variantRun) stallAfter() time.Duration {
-	wait := x.scenario.System.Lease
-	for _, d := range x.scenario.System.RetryDelays {
+	wait := x.setup.System.Lease
+	for _, d := range x.setup.System.RetryDelays {
 		wait = max(wait, d)
 	}
 	return wait + 10*time.Second

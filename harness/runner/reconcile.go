@@ -38,7 +38,7 @@ func (x *variantRun) reconcile(ctx context.Context) error {
 		err = x.awaitResolved(ctx)
 	}()
 	var watching sync.WaitGroup
-	if x.scenario.wholeCampaign > 0 {
+	if x.setup.wholeCampaign > 0 {
 		awaited := x.timedTickets()
 		watching.Go(func() {
 			if !x.awaitArrival(awaited, resolved) {

@@ -156,7 +156,7 @@ func (r *Runner) runAll(ctx context.Context, places []place, run func(place, cue
 	}
 	jobs := make([]queue.Job, len(places))
 	for i, p := range places {
-		jobs[i] = r.jobOf(p.scenario)
+		jobs[i] = r.jobOf(p.scenario, p.variant)
 	}
 	var running sync.WaitGroup
 	for i, ticket := range q.Add(jobs...) {
@@ -250,7 +250,7 @@ func (r *Runner) CheckDisabledFaults(chosen []Scenario) error {
 func (r *Runner) runVariant(ctx context.Context, s Scenario, v Variant, c cues) summary.Scenario {
 	began := r.Clock()
 	x := &variantRun{
-		runner: r, scenario: s.For(v, r.Seed), variant: v, clock: r.Clock,
+		runner: r, scenario: s, setup: s.For(v, r.Seed), variant: v, clock: r.Clock,
 		dir: filepath.Join(r.Dir, variantFolder(s, v)), cues: c,
 	}
 	if why := x.unavailable(ctx); why != nil {

@@ -242,14 +242,17 @@ func (quietWatcher) Done(summary.Scenario)             {}
 
 // small is a scenario that takes seconds of the fake clock.
 func small(fs ...faults.Fault) Scenario {
-	return Scenario{
-		Name: "test", Title: "a test", Variants: []Variant{AtLeastOnce()},
+	return scenarioOf(Setup{
 		Minimums: evidence.Minimums{Confirmed: 20, Faults: len(fs)},
 		Checks:   []string{"nothing-lost", "duplicates-explained", "quiesced"},
 		System:   FastSystem(),
 		Load:     Load{Baseline: 5, Bookings: 20, PerSecond: 50},
 		Faults:   func(*Env) []faults.Fault { return fs },
-	}
+	})
+}
+
+func scenarioOf(setup Setup) Scenario {
+	return Scenario{Name: "test", Title: "a test", Variants: []Variant{AtLeastOnce()}, Setup: func(Variant, uint64) Setup { return setup }}
 }
 
 // inBubble runs the scenario on a fake clock. change may alter the runner.
@@ -331,7 +334,9 @@ func TestGreenRunGoesThroughEveryPhaseInOrder(t *testing.T) {
 func TestArrivalsThatWereNotMadeMakeTheRunInvalid(t *testing.T) {
 	launcher := &fakeLauncher{settle: 100 * time.Millisecond, adjust: func(f *fakeTarget) { f.slow = 4 * time.Second }}
 	s := small()
-	s.Load = Load{Bookings: 600, PerSecond: 2000}
+	s = s.With(func(s *Setup) {
+		s.Load = Load{Bookings: 600, PerSecond: 2000}
+	})
 	sum, _ := inBubble(t, launcher, s, nil)
 	sc := only(t, sum)
 	require.Equal(t, verify.Invalid, sum.Verdict)
@@ -485,7 +490,7 @@ func TestEvidenceIsOnDiskBeforeItIsEvaluated(t *testing.T) {
 		launcher := &fakeLauncher{settle: 100 * time.Millisecond, clock: clock}
 		x := &variantRun{
 			runner:   &Runner{Launcher: launcher, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{}, Again: func(...string) string { return "" }},
-			scenario: small(), variant: AtLeastOnce(), clock: clock, dir: filepath.Join(dir, "variant"), plan: mustPlan(t, 7, "test", small().Load),
+			scenario: small(), setup: small().Sample(), variant: AtLeastOnce(), clock: clock, dir: filepath.Join(dir, "variant"), plan: mustPlan(t, 7, "test", small().Sample().Load),
 		}
 		require.NoError(t, x.open(t.Context()))
 		require.NoError(t, x.phases(t.Context()))
@@ -632,7 +637,10 @@ func runAll(t *testing.T, dir string, change func(*Runner), chosen ...Scenario) 
 // named is a scenario that takes about as long as its bookings do, 50 a second.
 func named(name string, bookings int) Scenario {
 	s := small()
-	s.Name, s.Load.Bookings, s.Minimums.Confirmed = name, bookings, bookings
+	s.Name = name
+	s = s.With(func(s *Setup) {
+		s.Load.Bookings, s.Minimums.Confirmed = bookings, bookings
+	})
 	s.Expect = time.Duration(bookings) * 20 * time.Millisecond
 	return s
 }
@@ -710,7 +718,8 @@ func TestAnInterruptEndsAllVariantsThatRun(t *testing.T) {
 		time.AfterFunc(5*time.Second, func() { cancel(stop) }) // in the faults phase
 		long, first, never := small(&fakeFault{name: "a", log: log}), small(), small()
 		long.Name, first.Name, never.Name = "long", "first", "never"
-		long.Load.PerSecond, first.Load.PerSecond = 1, 1
+		long = long.With(func(s *Setup) { s.Load.PerSecond = 1 })
+		first = first.With(func(s *Setup) { s.Load.PerSecond = 1 })
 		r := Runner{
 			Launcher: launcher, Dir: dir, Seed: 7, Clock: clock, Watch: quietWatcher{},
 			Again: func(...string) string { return "" }, Queue: queue.New(queue.Capacity{Jobs: 2}),
@@ -731,7 +740,7 @@ func TestAnInterruptEndsAllVariantsThatRun(t *testing.T) {
 func TestHistorySaysHowLongTheSenderWaitsForAReply(t *testing.T) {
 	t.Parallel()
 	for want, v := range map[string]Variant{"2s": {}, "0s": {HTTP: true}} {
-		x := &variantRun{runner: &Runner{}, scenario: Scenario{System: FastSystem()}, variant: v}
+		x := &variantRun{runner: &Runner{}, setup: Setup{System: FastSystem()}, variant: v}
 		require.Equal(t, want, x.meta().Params[evidence.ParamReplyDeadline])
 	}
 }

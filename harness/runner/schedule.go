@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/verify"
@@ -57,15 +58,27 @@ type Schedule struct {
 	// a whole campaign, and otherwise no such limit.
 	P95Limit Duration `json:"p95_limit,omitzero"`
 	// Timers and BatchSizes lower those of bookingd and notifyd, so that a short outage and few customers cross them.
-	// docs/harness/write-a-scenario.md lists their names.
+	// docs/harness/write-a-setup.md lists their names.
 	Timers     map[string]Duration `json:"timers,omitempty"`
 	BatchSizes map[string]int      `json:"batch_sizes,omitempty"`
-	// Attempts is how many an email gets, up to [MostAttempts]. 0 means that many, or the default with DefaultSettings.
+	// Attempts is how many an email gets, up to [maxAttempts]. 0 means [UsualAttempts], or the default with DefaultSettings.
 	Attempts int `json:"attempts,omitempty"`
 	// SharedAddresses allows several customers the same email address. Of generated customers, some then share one.
 	SharedAddresses bool `json:"shared_addresses,omitempty"`
 	// Settings are names of [Settings].
 	Settings []string `json:"settings,omitempty"`
+	// Baseline are customers whose emails must have arrived before the others come, and before the first fault.
+	Baseline Baseline `json:"baseline,omitzero"`
+	// SMSEvery gives one in so many customers a phone, which gets the ticket too.
+	SMSEvery int `json:"sms_every,omitempty"`
+	// InTurn begins each fault when the one before it has ended, and the system delivers again.
+	InTurn bool `json:"in_turn,omitempty"`
+	// QuiesceLimit is how long the system may take to become idle after the faults; 0 means 90 s, and more with DefaultSettings.
+	QuiesceLimit Duration `json:"quiesce_limit,omitzero"`
+	// Minimums make a run invalid that has tested too little.
+	Minimums Minimums `json:"minimums,omitzero"`
+	// Checks must hold beside those that the schedule gets for its load and its faults.
+	Checks []string `json:"checks,omitempty"`
 
 	Generated     *GeneratedCustomers `json:"-"` // in place of Customers
 	ignoredFields []string            // the warnings about its file
@@ -100,6 +113,10 @@ type Scheduled struct {
 	Queue string `json:"queue,omitempty"`
 	// Delay makes a link slow instead of unreachable: each response is this late.
 	Delay Duration `json:"delay,omitzero"`
+	// Times is how often it kills, pauses or loses an answer; 0 for the fault's own number.
+	Times int `json:"times,omitempty"`
+	// Stages are those of an SMTP session at which kill-while-held kills, in this order: see [faults.KillStages].
+	Stages []script.Stage `json:"stages,omitempty"`
 }
 
 func (f Scheduled) String() string {
@@ -122,6 +139,12 @@ func (f Scheduled) String() string {
 	}
 	if f.Delay > 0 {
 		text += fmt.Sprintf(", only slow by %.1f s", f.Delay.D().Seconds())
+	}
+	if len(f.Stages) > 0 {
+		text += fmt.Sprintf(", at %d stages", len(f.Stages))
+	}
+	if f.Times > 1 {
+		text += fmt.Sprintf(", %d times", f.Times)
 	}
 	if f.AtTicket {
 		text += ", at a ticket"
@@ -263,7 +286,7 @@ func (s Schedule) problem() error {
 	if s.Backup && (s.HTTP() || s.Needs(faults.NeedsDesk)) {
 		return errors.New("backup needs an SMTP variant, and no fault in which an operator acts: operators see only the primary's emails")
 	}
-	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem(), s.thresholdsProblem(), s.configurationProblem(), s.overLimitProblem()); err != nil {
+	if err := cmp.Or(s.customersProblem(), s.campaignProblem(), s.reconcileProblem(), s.ownMessagesProblem(), s.loginProblem(), s.stepsProblem(), s.sharingProblem(), s.thresholdsProblem(), s.configurationProblem(), s.overLimitProblem(), s.turnsProblem(), s.loadProblem(), s.minimumsProblem(), s.checksProblem()); err != nil {
 		return err
 	}
 	if s.Marketing < 0 || s.Marketing > mostMarketing {
@@ -276,7 +299,7 @@ func (s Schedule) problem() error {
 		if err := s.faultProblem(f); err != nil {
 			return err
 		}
-		if err := cmp.Or(s.nestingProblem(i), s.progressProblem(f), s.queueProblem(f), f.delayProblem()); err != nil {
+		if err := cmp.Or(s.nestingProblem(i), s.progressProblem(f), s.queueProblem(f), f.delayProblem(), f.timesProblem(), f.stagesProblem(), f.placementProblem()); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i+1, f.Name, err)
 		}
 		if f.When != "" && !slices.Contains(States(s.Monolith), f.When) {
@@ -367,6 +390,9 @@ func (s Schedule) Needs(one faults.Needs) bool {
 func (s Schedule) breaksAServer() bool {
 	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool {
 		kind := scheduledKind(f.Name)
+		if s.InTurn && actsOnServerItself(kind) {
+			return false
+		}
 		return kind.Breaks(evidence.Postgres) || kind.Breaks(evidence.RabbitMQ) || kind.Breaks(evidence.Kafka)
 	})
 }
@@ -388,23 +414,58 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 		return Scenario{}, fmt.Errorf("schedule: %w", err)
 	}
 	s = s.withCampaign().WithSeed(s.Seed)
+	return Scenario{
+		Name: name, Title: s.String(), Variants: []Variant{scheduledVariants()[s.Variant]},
+		Setup:     func(Variant, uint64) Setup { return s.setup() },
+		Expect:    s.expect(),
+		Alone:     s.WholeCampaign || s.keepsFloodWaiting(),
+		Exclusive: s.Exclusive(),
+	}, nil
+}
+
+// expect is the schedule's [Scenario.Expect].
+func (s Schedule) expect() time.Duration {
+	if s.keepsFloodWaiting() {
+		return FloodTakes
+	}
+	takes := 40*time.Second + s.RelayWait()
+	if s.DefaultSettings {
+		takes += s.system().Lease
+	}
+	if s.WholeCampaign {
+		takes += time.Duration(s.Marketing) * time.Second / usualCampaignRate
+	}
+	return takes
+}
+
+// MustSetup translates the schedule of a built-in scenario. It panics if the schedule cannot run: a test draws them all.
+func (s Schedule) MustSetup() Setup {
+	if err := s.problem(); err != nil {
+		panic(err)
+	}
+	setup := s.withCampaign().WithSeed(s.Seed).setup()
+	setup.Schedule = &s
+	return setup
+}
+
+// setup translates a schedule that has its campaign and its customers.
+func (s Schedule) setup() Setup {
 	system := s.system()
-	scenario := Scenario{
-		Name: name, Title: s.String(), Seed: s.Seed, Variants: []Variant{scheduledVariants()[s.Variant]},
+	setup := Setup{
+		Seed:     s.Seed,
 		Minimums: evidence.Minimums{Confirmed: 1, Faults: len(s.Faults)},
 		// Which emails a fault may keep from their customers is for the other checks.
-		Undelivered: func(Variant, Plan) int { return len(s.Customers) },
-		Checks:      s.checks(),
-		Adjust:      func(p *Plan, _ *rand.Rand) { p.DuringFaults, p.Notifications = s.Customers, s.Notifications },
-		Quiesce:     90 * time.Second,
-		Expect:      40 * time.Second,
-		Exclusive:   s.Exclusive(),
-		p95Limit:    s.p95Limit(),
+		Undelivered:        func(Plan) int { return len(s.Customers) },
+		Checks:             s.checks(),
+		Adjust:             s.plan,
+		Quiesce:            90 * time.Second,
+		FaultsUntilSettled: s.Needs(faults.NeedsSettling),
+		MeasureCPU:         slices.Contains(s.Checks, scenariocheck.IdleWhileRefused) || slices.Contains(s.Checks, scenariocheck.NoHotLoop),
+		p95Limit:           s.p95Limit(),
 	}
 	if s.DefaultSettings {
 		// An email counts as stalled after twice the longest retry delay.
-		scenario.Quiesce += 2 * slices.Max(system.RetryDelays)
-		scenario.Expect += system.Lease
+		setup.Quiesce += 2 * slices.Max(system.RetryDelays)
 	} else if s.WholeCampaign {
 		system.SweepGrace = time.Minute
 	} else if s.slowsMarketing() {
@@ -419,25 +480,29 @@ func (s Schedule) Scenario(name string) (Scenario, error) {
 			})
 		}
 	}
-	system.NeedsSweeper = s.Needs(faults.NeedsDesk | faults.NeedsSweeper)
+	system.NeedsSweeper = s.Needs(faults.NeedsDesk) || slices.ContainsFunc(s.Faults, s.losesMessages)
 	if s.Marketing > 0 {
-		scenario.FaultNames = []string{faults.FloodName}
+		setup.FaultNames = []string{faults.FloodName}
 	}
 	for _, f := range s.Faults {
-		scenario.FaultNames = append(scenario.FaultNames, f.Name)
+		setup.FaultNames = append(setup.FaultNames, f.Name)
 		if f.Name == FaultDomain && !s.DefaultSettings {
 			system.ReplyDeadline = faults.DomainStall * 3 / 2
 		}
 		maps.Copy(system.Env, scheduledKind(f.Name).Settings)
 	}
 	s.withRoomForLimits(&system)
-	scenario.System = system
-	s.AddReconciliation(&scenario)
-	s.withOwnMessages(&scenario)
-	scenario.Faults = func(env *Env) []faults.Fault { return env.scheduled(s) }
-	s.behindMarketing(&scenario)
-	s.withWholeCampaign(&scenario)
-	return scenario, nil
+	s.withRoomForFaults(&system)
+	setup.System = system
+	s.AddReconciliation(&setup)
+	s.withOwnMessages(&setup)
+	setup.Faults = func(env *Env) []faults.Fault { return env.scheduled(s) }
+	s.behindMarketing(&setup)
+	s.withLoad(&setup)
+	s.withWholeCampaign(&setup)
+	s.withMinimums(&setup)
+	setup.Quiesce = cmp.Or(s.QuiesceLimit.D(), setup.Quiesce)
+	return setup
 }
 
 // system returns the configuration that the schedule asks for, without what its faults and its marketing need.
@@ -445,7 +510,9 @@ func (s Schedule) system() (system System) {
 	switch {
 	case !s.DefaultSettings:
 		system = FastSystem()
-		system.DLQSyncEvery = 2 * time.Second // a cancelled email leaves the dead-letter queue
+		if s.mayRemoveDeadLetters() {
+			system.DLQSyncEvery = 2 * time.Second
+		}
 		system.Env = map[string]string{}
 	case s.Monolith:
 		system = MonolithdDefaults()
@@ -453,7 +520,8 @@ func (s Schedule) system() (system System) {
 		system = NotifydDefaults()
 	}
 	system.ServiceTime = 0
-	system.Proxies = s.breaksAServer()
+	system.Proxies = s.breaksAServer() || s.Needs(faults.NeedsProxies)
+	system.WatchReadiness = s.InTurn
 	system.Backup = s.Backup
 	system.OverLimit = s.OverLimit
 	system.Monolith = s.Monolith
@@ -488,6 +556,9 @@ func (s Schedule) String() string {
 	}
 	if s.SharedAddresses {
 		words = append(words, "shared addresses")
+	}
+	if s.InTurn {
+		words = append(words, "faults in turn")
 	}
 	for _, f := range s.Faults {
 		words = append(words, f.String())

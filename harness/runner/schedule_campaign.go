@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -67,28 +66,23 @@ func (s Schedule) campaignTimeout() time.Duration {
 	return DefaultFaultTimeout + time.Duration(s.Marketing)*time.Second/minCampaignRate
 }
 
-// withWholeCampaign changes the scenario of a schedule as [Schedule.WholeCampaign] asks.
-func (s Schedule) withWholeCampaign(scenario *Scenario) {
+// withWholeCampaign changes the setup of a schedule as [Schedule.WholeCampaign] asks.
+func (s Schedule) withWholeCampaign(setup *Setup) {
 	if !s.WholeCampaign {
 		return
 	}
-	system := &scenario.System
-	if v := scenario.Variants[0]; !v.defaultPolicies {
+	system := &setup.System
+	if v := scheduledVariants()[s.Variant]; !v.defaultPolicies {
 		system.Env[marketingPolicy] = v.Policy
 	}
 	system.readsLogLate = !slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.When != "" })
-	scenario.Alone = true
-	scenario.wholeCampaign = s.Marketing
-	scenario.Expect += time.Duration(s.Marketing) * time.Second / usualCampaignRate
-	scenario.FaultTimeout = s.campaignTimeout()
+	setup.wholeCampaign = s.Marketing
+	setup.FaultTimeout = s.campaignTimeout()
 	if s.openEnded() {
-		scenario.Load.UntilFaultsEnd = true
-		scenario.Minimums.Confirmed = int(math.Ceil(s.Generated.PerSecond * minOpenLoad.Seconds()))
-		scenario.Adjust = func(p *Plan, _ *rand.Rand) { p.DuringFaults = s.Generated.draw(s.Seed) }
-		scenario.Undelivered = func(_ Variant, p Plan) int { return len(p.DuringFaults) }
+		setup.Minimums.Confirmed = int(math.Ceil(s.Generated.PerSecond * minOpenLoad.Seconds()))
 	}
 	if s.deliversEverything() {
-		scenario.Undelivered = nil
+		setup.Undelivered = nil
 	}
 }
 
@@ -261,20 +255,20 @@ func (c *campaignToEnd) ended(ctx context.Context) error {
 	}
 }
 
-// behindMarketing changes the scenario of a schedule as [Schedule.BehindMarketing] asks.
-func (s Schedule) behindMarketing(scenario *Scenario) {
+// behindMarketing changes the setup of a schedule as [Schedule.BehindMarketing] asks.
+func (s Schedule) behindMarketing(setup *Setup) {
 	if !s.keepsFloodWaiting() {
 		return
 	}
-	WithFlood(scenario)
-	scenario.System.SendDeadline, scenario.System.Lease = 4*time.Second, 10*time.Second
-	scenario.Undelivered = func(_ Variant, p Plan) int { return p.MayExpire() }
+	WithFlood(setup)
+	setup.System.SendDeadline, setup.System.Lease = 4*time.Second, 10*time.Second
+	setup.Undelivered = func(p Plan) int { return p.MayExpire() }
 	var lasts time.Duration
 	for _, c := range s.Customers {
 		lasts = max(lasts, c.At.D())
 	}
-	scheduled := scenario.Faults
-	scenario.Faults = func(env *Env) []faults.Fault {
+	scheduled := setup.Faults
+	setup.Faults = func(env *Env) []faults.Fault {
 		all := scheduled(env)
 		flood := NewFullFlood(env, s.Marketing, lasts)
 		flood.SubmitsFirst = true

@@ -117,6 +117,6 @@ func TestAWholeCampaignLimitsTheP95ByDefault(t *testing.T) {
 	t.Parallel()
 	s, err := Schedule{Variant: "at-most-once", WholeCampaign: true}.Scenario(ownSchedule)
 	require.NoError(t, err)
-	require.Equal(t, 5*time.Second, s.p95Limit)
-	require.Contains(t, s.Checks, scenariocheck.AllTicketsFast)
+	require.Equal(t, 5*time.Second, s.Sample().p95Limit)
+	require.Contains(t, s.Sample().Checks, scenariocheck.AllTicketsFast)
 }

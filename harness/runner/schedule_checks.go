@@ -1,11 +1,14 @@
 package runner
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/verify"
 	"mailproof/harness/verify/scenariocheck"
+	"mailproof/internal/spelling"
 )
 
 // FailoverChecks names the checks of when an email goes to the backup.
@@ -15,7 +18,7 @@ func FailoverChecks() []string { return []string{"backup-takes-over", "backup-ha
 func (s Schedule) checks() []string {
 	all := EveryEmail()
 	shortTimersBesideCampaign := s.WholeCampaign && !s.DefaultSettings
-	if shortTimersBesideCampaign || s.slowsMarketing() {
+	if shortTimersBesideCampaign || s.slowsMarketing() || s.has(faults.PausedName) {
 		all = EveryEmailWithEarlySweeper()
 	}
 	all = append(all, "cancel-is-honoured", "cancel-is-prompt")
@@ -55,7 +58,21 @@ func (s Schedule) checks() []string {
 		ofFiveSeconds := []string{"on-time", "untouched-on-time", "commit-is-prompt", scenariocheck.UntouchedStayFast, scenariocheck.OthersStayFast}
 		all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(ofFiveSeconds, name) })
 	}
+	addIf(true, s.Checks...)
 	return all
+}
+
+func (s Schedule) checksProblem() error {
+	known := verify.Names()
+	for _, c := range scenariocheck.All() {
+		known = append(known, c.Name)
+	}
+	for _, name := range s.Checks {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("checks: no check has the id %q%s (see docs/reference/checks.md)", name, spelling.Suggest(name, slices.Values(known)))
+		}
+	}
+	return nil
 }
 
 // p95Limit is [Schedule.P95Limit] or its default; 0 means none.
@@ -74,5 +91,5 @@ func (s Schedule) deliversEverything() bool {
 		return !f.AtTicket && f.Name != faults.ReplyLostName && !slices.Contains(FloodKills(), f.Name)
 	}
 	mayLoseOwn := s.HasOwnMessages() && (!s.Monolith || s.hasExpiringNotification())
-	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !mayLoseOwn && !s.hasFewAttempts()
+	return !slices.ContainsFunc(s.Faults, mayStopEmails) && !mayLoseOwn && s.SMSEvery == 0 && !s.hasFewAttempts()
 }

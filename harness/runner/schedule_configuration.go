@@ -12,8 +12,12 @@ import (
 	"mailproof/internal/spelling"
 )
 
-// MostAttempts is the highest [Schedule.Attempts]: one more than there are retry delays.
-const MostAttempts = 4
+const (
+	// UsualAttempts is the default of [Schedule.Attempts]: one more than there are retry delays.
+	UsualAttempts = 4
+	// maxAttempts is its highest value. Each further attempt repeats the longest delay.
+	maxAttempts = 100
+)
 
 // Setting switches the services to a code path that their defaults do not take.
 type Setting struct {
@@ -59,8 +63,11 @@ func (s Schedule) configurationProblem() error {
 	if isConfigured && (s.WholeCampaign || s.BehindMarketing) {
 		return errors.New("whole_campaign and behind_marketing exclude attempts, shared_addresses and settings, because their checks assume the usual configuration")
 	}
-	if s.Attempts < 0 || s.Attempts > MostAttempts {
-		return fmt.Errorf("attempts is %d, and must be from 1 to %d", s.Attempts, MostAttempts)
+	if s.Attempts < 0 || s.Attempts > maxAttempts {
+		return fmt.Errorf("attempts is %d, and must be from 1 to %d", s.Attempts, maxAttempts)
+	}
+	if s.DefaultSettings && s.Attempts > UsualAttempts {
+		return fmt.Errorf("attempts is %d, and with default_settings must be from 1 to %d", s.Attempts, UsualAttempts)
 	}
 	for _, f := range s.Faults {
 		if s.SharedAddresses && FaultNeeds(f.Name, faults.NeedsOwnAddress) {
@@ -95,6 +102,9 @@ func (f Scheduled) delayProblem() error {
 func (s Schedule) withConfiguration(system *System) {
 	if s.Attempts > 0 {
 		system.MaxAttempts = s.Attempts
+		for len(system.RetryDelays) < s.Attempts-1 {
+			system.RetryDelays = append(system.RetryDelays, slices.Max(system.RetryDelays))
+		}
 		delete(system.Env, "NOTIFYD_MAX_ATTEMPTS") // default_settings has emptied both
 		delete(system.Env, "MONOLITHD_MAX_ATTEMPTS")
 	}
@@ -106,7 +116,7 @@ func (s Schedule) withConfiguration(system *System) {
 }
 
 // hasFewAttempts reports that a few kills or lost replies can use up the attempts of an email.
-func (s Schedule) hasFewAttempts() bool { return s.Attempts > 0 && s.Attempts < MostAttempts }
+func (s Schedule) hasFewAttempts() bool { return s.Attempts > 0 && s.Attempts < UsualAttempts }
 
 // ShareAddresses gives one customer in four the address of another. Half of them take that of the customer before,
 // so that both emails are on their way together. The others take that of any earlier customer.

@@ -31,10 +31,10 @@ func TestASavedScheduleGivesItsConfigurationToTheServicesAndTheChecks(t *testing
 		require.Empty(t, s.Warnings())
 		scenario, err := s.Scenario("schedule")
 		require.NoError(t, err)
-		require.Equal(t, 2, scenario.System.MaxAttempts)
-		require.NotContains(t, scenario.System.Env, "NOTIFYD_MAX_ATTEMPTS", "it would replace the schedule's number")
-		require.Equal(t, "1000", scenario.System.Env["NOTIFYD_PROVIDER_RATE"])
-		run := variantRun{scenario: scenario, runner: &Runner{}}
+		require.Equal(t, 2, scenario.Sample().System.MaxAttempts)
+		require.NotContains(t, scenario.Sample().System.Env, "NOTIFYD_MAX_ATTEMPTS", "it would replace the schedule's number")
+		require.Equal(t, "1000", scenario.Sample().System.Env["NOTIFYD_PROVIDER_RATE"])
+		run := variantRun{setup: scenario.Sample(), runner: &Runner{}}
 		require.Equal(t, 2, run.meta().MaxAttempts)
 		require.Equal(t, "at-least-once", run.meta().Params[evidence.ParamMarketingPolicy])
 	}
@@ -61,7 +61,8 @@ func TestOnlyWithAllAttemptsMustEveryEmailArrive(t *testing.T) {
 func TestAWrongConfigurationIsRefused(t *testing.T) {
 	t.Parallel()
 	for want, fields := range map[string]string{
-		"attempts is 5, and must be from 1 to 4":              `"attempts": 5`,
+		"attempts is 101, and must be from 1 to 100": `"attempts": 101`,
+		"with default_settings must be from 1 to 4":  `"attempts": 5, "default_settings": true`,
 		"attempts is -1":                                      `"attempts": -1`,
 		`settings has no "debug-logs"`:                        `"settings": ["debug-logs"]`,
 		`settings has no "daily-limits"`:                      `"settings": ["daily-limits"], "monolith": true`,
@@ -87,7 +88,7 @@ func TestGeneratedCustomersShareAddresses(t *testing.T) {
 	s, err := LoadSchedule(scheduleFile(t, `{"variant": "at-least-once", "customers": {"count": 40, "per_second": 8}, "shared_addresses": true}`))
 	require.NoError(t, err)
 	addresses := func(s Schedule) []string {
-		return slices.Compact(slices.Sorted(slices.Values(recipients(s.Customers))))
+		return slices.Compact(slices.Sorted(slices.Values(Plan{DuringFaults: s.Customers}.recipients())))
 	}
 	s = s.WithSeed(1)
 	require.NoError(t, s.problem())

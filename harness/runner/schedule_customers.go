@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"mailproof/harness/faults"
 )
 
 // GeneratedCustomers is the short form of [Schedule.Customers] in a file.
@@ -34,8 +36,10 @@ func (s Schedule) customersProblem() error {
 		return nil
 	case g.Count < 0 || g.Count > maxCustomers:
 		return fmt.Errorf("customers: count is %d, and must be from 1 to %d", g.Count, maxCustomers)
-	case g.Count == 0 && !s.WholeCampaign:
-		return errors.New(`customers: count is missing; only with "whole_campaign" can they come until the campaign has ended`)
+	case g.Count == 0 && !s.WholeCampaign && s.Minimums.Confirmed == 0:
+		return errors.New(`customers: count is missing; only with "whole_campaign" or "minimums": {"confirmed": …} can they come until the faults have ended`)
+	case g.Count == 0 && (s.BehindMarketing || s.SharedAddresses || s.has(faults.Lose250Name)):
+		return errors.New("customers: count is missing, and behind_marketing, shared_addresses and the fault lose-250 need it")
 	case g.PerSecond < minCustomerRate || g.PerSecond > maxCustomerRate:
 		return fmt.Errorf("customers: per_second is %g, and must be from %g to %d", g.PerSecond, minCustomerRate, maxCustomerRate)
 	case g.Cancel < 0 || g.Overtake < 0 || g.Cancel+g.Overtake > 1:
@@ -59,12 +63,9 @@ func portion(share float64, n int) int {
 	return max(int(share*float64(n)+roundingError), btoi(share > 0))
 }
 
-// draw needs values that [Schedule.customersProblem] accepts.
+// draw needs a count, and values that [Schedule.customersProblem] accepts.
 func (g GeneratedCustomers) draw(seed uint64) []Booking {
 	n := g.Count
-	if n == 0 {
-		n = min(maxCustomers, int(math.Ceil(g.PerSecond*maxOpenLoad.Seconds())))
-	}
 	r := NewRand(seed, "schedule", "customers")
 	customers, _ := drawBookings(r, n, g.PerSecond, "guest") // it only refuses a negative count or a rate of zero
 	drawAddresses(r, customers)
@@ -79,6 +80,17 @@ func (g GeneratedCustomers) draw(seed uint64) []Booking {
 		customers[i].Then = []Step{{After: after, Do: Cancel}}
 	}
 	return customers
+}
+
+// drawOpenEnded draws as many customers as can come in a schedule that gives no count.
+func (s Schedule) drawOpenEnded() []Booking {
+	lasts := maxLoad
+	if s.WholeCampaign {
+		lasts = maxOpenLoad
+	}
+	g := *s.Generated
+	g.Count = min(maxCustomers, int(math.Ceil(g.PerSecond*lasts.Seconds())))
+	return g.draw(s.Seed)
 }
 
 // WithSeed returns the schedule under another seed. Customers that its file gives as a count are drawn from

@@ -44,8 +44,8 @@ func TestBehindMarketingGetsItsFlood(t *testing.T) {
 	scenario, err := Schedule{Variant: "at-most-once", BehindMarketing: true}.Scenario("test")
 	require.NoError(t, err)
 	require.Contains(t, scenario.Title, "50000 marketing emails")
-	require.Contains(t, scenario.FaultNames, faults.FloodName)
-	require.Contains(t, scenario.Checks, "backlog-present")
+	require.Contains(t, scenario.Sample().FaultNames, faults.FloodName)
+	require.Contains(t, scenario.Sample().Checks, "backlog-present")
 }
 
 func TestWhatAScheduleIgnoresGetsAWarning(t *testing.T) {
@@ -93,7 +93,7 @@ func TestAScheduleThatCannotDoWhatItSaysIsRefused(t *testing.T) {
 		`needs "at_ticket": true`:                `"variant": "idempotent-http", "faults": [{"name": "killed-after-storing"}]`,
 		"choose one":                             `"whole_campaign": true, "behind_marketing": true`,
 		`did you mean "reply-lost"`:              `"faults": [{"name": "lost-reply"}]`,
-		`use "reply-lost" instead`:               `"faults": [{"name": "lose-250"}]`,
+		"only in the built-in scenarios":         `"faults": [{"name": "rewind"}]`,
 	} {
 		_, err := scheduleWith(fields)
 		require.ErrorContains(t, err, want)

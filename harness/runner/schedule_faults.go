@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +25,11 @@ func ScheduledFaults(monolith bool) (names []string) {
 	return names
 }
 
+// SearchedFaults returns those of [ScheduledFaults] that the search draws.
+func SearchedFaults(monolith bool) []string {
+	return slices.DeleteFunc(ScheduledFaults(monolith), func(name string) bool { return scheduledKind(name).Group == faults.Unsearched })
+}
+
 // faultProblem says why the schedule cannot have this fault.
 func (s Schedule) faultProblem(f Scheduled) error {
 	name := f.Name
@@ -44,7 +50,7 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf("the mail server of variant %s does not have the fault %s", s.Variant, name)
 	case s.NoSweeper && k.Needs&faults.NeedsDesk != 0:
 		return fmt.Errorf("the fault %s cannot run with no_sweeper: a command that is interrupted leaves its email to the sweeper", name)
-	case s.NoSweeper && k.Needs&faults.NeedsSweeper != 0:
+	case s.NoSweeper && s.losesMessages(f):
 		return fmt.Errorf("the fault %s cannot run with no_sweeper: only the sweeper replaces the lost messages", name)
 	case !s.Backup && k.Needs&faults.NeedsBackup != 0:
 		return fmt.Errorf(`the fault %s needs "backup": true`, name)
@@ -53,22 +59,71 @@ func (s Schedule) faultProblem(f Scheduled) error {
 	case len(f.AimedAt) > 0 && k.Needs&faults.NeedsRecipients == 0:
 		return fmt.Errorf("the fault %s takes no aimed_at (%s)", name, faultReference)
 	case !s.OneSender && k.Needs&faults.NeedsOneSender != 0:
-		return fmt.Errorf(`the fault %s needs "one_sender": true, because Kafka moves only the offsets of an empty group`, name)
+		return fmt.Errorf(`the fault %s needs "one_sender": true, because it acts on the only process that sends`, name)
+	case !s.InTurn && k.Needs&faults.NeedsTurn != 0:
+		return fmt.Errorf(`the fault %s needs "in_turn": true, because it must begin with a system that works`, name)
+	case name == faults.OrderAnswerLostName && !s.Monolith:
+		return fmt.Errorf(`the fault %s needs "monolith": true; the pipeline has answer-lost-booking`, name)
+	case name == faults.ClockWrongName && len(s.Timers)+len(s.BatchSizes) > 0:
+		return fmt.Errorf("the fault %s cannot run with timers or batch_sizes, because each needs a build of its own", name)
+	case name == faults.PausedName && (s.NoSweeper || s.DefaultSettings || s.BehindMarketing):
+		return fmt.Errorf("the fault %s cannot run with no_sweeper, default_settings or behind_marketing: it needs the sweeper, and a lease of %s", name, shortLease)
+	case name == faults.PausedName && f.Lasts.D() < MinHeldPause:
+		return fmt.Errorf("the fault %s needs a lasts of at least %s, which is well past its lease of %s", name, MinHeldPause, shortLease)
 	}
 	return nil
 }
 
-// scheduleCounterparts do in a schedule what a fault does that only the built-in scenarios or "mailproof test" have.
-var scheduleCounterparts = map[string]string{
-	"lose-250":                   faults.ReplyLostName,
-	"replies-lost":               faults.ReplyLostName,
-	"kill-at-random":             "mail-service-killed",
-	"killed-at-random":           "mail-service-killed",
-	"kill-while-held":            faults.KilledAfterStoringName,
-	"rabbitmq-connections-reset": "rabbitmq-connections-cut",
-	"rewind":                     "offsets-reset",
-	"terminated-twice":           "mail-service-stopped-twice",
-	"instance-stopped":           "mail-service-down",
+// losesMessages reports a fault that takes messages which only the sweeper replaces. In turn and without marketing,
+// the queue that rabbitmq-topology-removed deletes is empty.
+func (s Schedule) losesMessages(f Scheduled) bool {
+	hasMarketing := s.Marketing > 0 || s.slowsMarketing()
+	deletesEmptyQueue := f.Name == faults.TopologyRemovedName && s.InTurn && !hasMarketing
+	return FaultNeeds(f.Name, faults.NeedsSweeper) && !deletesEmptyQueue
+}
+
+// maxTimes limits [Scheduled.Times].
+const maxTimes = 1000
+
+func (f Scheduled) timesProblem() error {
+	switch {
+	case f.Times < 0 || f.Times > maxTimes:
+		return fmt.Errorf("times is %d, and must be from 1 to %d", f.Times, maxTimes)
+	case f.Times > 0 && !FaultNeeds(f.Name, faults.NeedsTimes):
+		return fmt.Errorf("it takes no times, so list it again to repeat it (%s)", faultReference)
+	}
+	return nil
+}
+
+func (f Scheduled) stagesProblem() error {
+	takesStages := FaultNeeds(f.Name, faults.NeedsStages)
+	switch {
+	case !takesStages && len(f.Stages) > 0:
+		return errors.New("only kill-while-held takes stages")
+	case !takesStages:
+		return nil
+	case len(f.Stages) == 0:
+		return fmt.Errorf("stages is missing; there are %v", faults.KillStages())
+	case faults.OnConnect(f.Stages[0]):
+		return fmt.Errorf("the first of the stages cannot be %s: a sender keeps its connections, so it gets there only after a kill", f.Stages[0])
+	}
+	for _, stage := range f.Stages {
+		if !slices.Contains(faults.KillStages(), stage) {
+			return fmt.Errorf("no stage is called %q; there are %v", stage, faults.KillStages())
+		}
+	}
+	return nil
+}
+
+// lastsThroughout reports a fault that is in place from before the first customer: see [faults.Kind.Place].
+func (f Scheduled) lastsThroughout() bool { return scheduledKind(f.Name).Place != nil }
+
+func (f Scheduled) placementProblem() error {
+	hasMoment := f.After != 0 || f.When != "" || f.While != "" || f.Progress != 0
+	if f.lastsThroughout() && hasMoment {
+		return errors.New("it lasts throughout the run, so it takes no after, when, while or progress")
+	}
+	return nil
 }
 
 const faultReference = `see "Faults for your schedules" in docs/reference/faults.md`
@@ -93,10 +148,7 @@ func unknownFault(name string, usable []string) error {
 
 // FaultOnlyIn is the error for a schedule with a fault that only owner has.
 func FaultOnlyIn(owner, name string) error {
-	var advice string
-	if counterpart := scheduleCounterparts[name]; counterpart != "" {
-		advice = fmt.Sprintf("; use %q instead", counterpart)
-	}
+	advice := spelling.Suggest(name, slices.Values(ScheduledFaults(false)))
 	return fmt.Errorf("a schedule cannot use the fault %s, which exists only in %s%s (%s)", name, owner, advice, faultReference)
 }
 
@@ -121,7 +173,7 @@ func FloodKills() []string {
 	return []string{"mail-service-killed", faults.KilledAfterStoringName, faults.KilledBeforeStoringName}
 }
 
-// scheduled returns the faults of a schedule. Each has a sequence of its own, so they overlap.
+// scheduled returns the faults of a schedule. Unless they come in turn, each has a sequence of its own, so they overlap.
 func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	var campaign *campaignToEnd
 	if s.WholeCampaign {
@@ -130,9 +182,14 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 	} else if s.Marketing > 0 {
 		all = append(all, NewFlooding(env, s.Marketing, 0))
 	}
+	for _, f := range s.Faults {
+		if f.lastsThroughout() {
+			all = append(all, scheduledKind(f.Name).Place(env.Site(), faults.Params{Share: f.Share}))
+		}
+	}
 	var aiming sync.Mutex // so that no aimed kill ends a send that another fault holds
-	return append(all, s.inTime(env.States, campaign, func(i int, f Scheduled) faults.Outage {
-		p := faults.Params{ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Recipients: f.AimedAt, Count: 2, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D()}
+	build := func(i int, f Scheduled) faults.Outage {
+		p := s.params(i)
 		if f.AtTicket && f.Name == faults.ReplyLostName {
 			return env.atTicket(f.Name, p.ID)
 		}
@@ -142,6 +199,27 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 		if s.lastsAsTheCampaign(f) {
 			p.Until = campaign.ended
 		}
+		if s.lastsUntilDelivered(f) {
+			p.Until = env.awaitDeliveries
+		}
 		return env.Outage(f.Name, p)
-	})...)
+	}
+	if s.InTurn {
+		return append(all, s.inTurn(env, build)...)
+	}
+	return append(all, s.inTime(env.States, campaign, build)...)
+}
+
+// params says how strongly fault i is injected.
+func (s Schedule) params(i int) faults.Params {
+	f := s.Faults[i]
+	p := faults.Params{
+		ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Recipients: f.AimedAt,
+		Times: f.Times, Stages: f.Stages, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D(),
+	}
+	if s.InTurn {
+		p.Wait = turnWait
+		p.Every = turnEvery
+	}
+	return p
 }

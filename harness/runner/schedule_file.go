@@ -121,8 +121,8 @@ func wrongType(field string, e *json.UnmarshalTypeError) error {
 // ScheduleFile is the name of a schedule beside its evidence.
 const ScheduleFile = "schedule.json"
 
-// SaveSchedule writes the drawn schedule, if there is one, to [ScheduleFile] in dir.
-func (s Scenario) SaveSchedule(dir string) error {
+// SaveSchedule writes the schedule, if there is one, to [ScheduleFile] in dir.
+func (s Setup) SaveSchedule(dir string) error {
 	if s.Schedule == nil {
 		return nil
 	}

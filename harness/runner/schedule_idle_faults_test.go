@@ -56,10 +56,12 @@ func TestAStateThatNeverComesIsInTheWitnessAndInTheSavedResult(t *testing.T) {
 	launcher := &fakeLauncher{settle: 100 * time.Millisecond}
 	s := small(&fakeFault{name: "mail-service-killed"})
 	s.Name = ownSchedule
-	s.Faults = func(env *Env) []faults.Fault {
-		kill := env.States.atState(instantKill(), 1, Scheduled{Name: "mail-service-killed", When: "FAILED"})
-		return faults.Sequence(launcher.clock, nil, kill)
-	}
+	s = s.With(func(s *Setup) {
+		s.Faults = func(env *Env) []faults.Fault {
+			kill := env.States.atState(instantKill(), 1, Scheduled{Name: "mail-service-killed", When: "FAILED"})
+			return faults.Sequence(launcher.clock, nil, kill)
+		}
+	})
 	sum, _ := inBubble(t, launcher, s, nil)
 	result := only(t, sum)
 	require.Equal(t, verify.Pass, result.Verdict, "%v", result.Findings)

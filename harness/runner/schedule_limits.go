@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"mailproof/harness/faults"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // OverLimitWays returns the values of [Schedule.OverLimit].
@@ -35,3 +36,32 @@ func (s Schedule) withRoomForLimits(system *System) {
 		system.SweepGrace = time.Minute
 	}
 }
+
+// withRoomForFaults gives the system what a fault needs that holds sessions, outlasts a lease, or shows a wrong clock.
+func (s Schedule) withRoomForFaults(system *System) {
+	if s.Needs(faults.NeedsLongHold) && system.SendDeadline < scenariocheck.DrainDeadline {
+		system.Lease += scenariocheck.DrainDeadline - system.SendDeadline
+		system.SendDeadline = scenariocheck.DrainDeadline
+	}
+	if s.has(faults.PausedName) {
+		system.MailServices = 2
+		system.SendDeadline = time.Second
+		system.Lease = shortLease
+		// The paused process keeps its message, so only the sweeper passes the email to the other
+		// process. Half of the sweeper's wake-up messages go to the paused process too, until the
+		// broker misses its heartbeats after 10 s. So the sweeper runs early and often.
+		system.SweepEvery = 250 * time.Millisecond
+		system.SweepGrace = 200 * time.Millisecond
+	}
+	if s.has(faults.ClockWrongName) {
+		system.Clocks = faults.WrongClocks()
+	}
+}
+
+const (
+	// shortLease is that of a schedule with pause-while-held.
+	shortLease = 2 * time.Second
+	// MinHeldPause is the least that this fault lasts: so long past the lease that a late dot cannot be taken for one
+	// that was slow on a busy machine.
+	MinHeldPause = shortLease + 2*time.Second
+)

@@ -29,7 +29,7 @@ func (s Schedule) memoryProblem(free freememory.Amount) error {
 	if s.Monolith {
 		brokers = 0
 	}
-	tickets := s.expectedCustomers() + len(s.Notifications)
+	tickets := s.Baseline.Count + s.expectedCustomers() + len(s.Notifications)
 	needed := int64(s.Marketing)*perMarketing + int64(tickets)*memoryPerTicket + brokers
 	if needed <= free.Bytes {
 		return nil
@@ -43,7 +43,7 @@ func (s Schedule) expectedCustomers() int {
 	switch {
 	case s.openEnded():
 		lasts := max(minOpenLoad.Seconds(), float64(s.Marketing)/usualCampaignRate)
-		return min(maxCustomers, int(s.Generated.PerSecond*lasts))
+		return min(maxCustomers, max(s.Minimums.Confirmed, int(s.Generated.PerSecond*lasts)))
 	case s.Generated != nil:
 		return s.Generated.Count
 	}

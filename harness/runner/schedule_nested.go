@@ -67,6 +67,9 @@ func (s Schedule) inTime(emails *states, campaign *campaignToEnd, build func(int
 		var made []timed
 		for n, i := range nest {
 			f := s.Faults[i]
+			if f.lastsThroughout() {
+				continue
+			}
 			begin := func(ctx context.Context, start time.Time) error {
 				if f.Progress > 0 {
 					if err := campaign.awaitProgress(ctx, f); err != nil {
@@ -92,7 +95,7 @@ func (s Schedule) inTime(emails *states, campaign *campaignToEnd, build func(int
 			before = made
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(f faults.Fault) bool { return f == nil })
 }
 
 // moment returns when a fault is due. start is when the schedule began.
@@ -138,8 +141,9 @@ func prepared(prepare func(context.Context) error, due moment) func(context.Cont
 
 func announced(o faults.Outage, begun chan<- struct{}) faults.Outage {
 	inject := o.Inject
+	announce := sync.OnceFunc(func() { close(begun) }) // it may take place several times
 	o.Inject = func(ctx context.Context) (faults.Witness, error) {
-		close(begun)
+		announce()
 		return inject(ctx)
 	}
 	return o

@@ -158,29 +158,28 @@ func (s Schedule) ownMessagesProblem() error {
 	return nil
 }
 
-// withOwnMessages gives a scenario the system for what the schedule has beside tickets.
-func (s Schedule) withOwnMessages(scenario *Scenario) {
-	system := &scenario.System
+// withOwnMessages gives a setup the system for what the schedule has beside tickets.
+func (s Schedule) withOwnMessages(setup *Setup) {
+	system := &setup.System
 	system.SMS = s.sendsSMS()
 	system.OwnTemplates = s.needsOwnTemplates()
 	if !system.OwnTemplates {
 		return
 	}
 	if !s.Monolith && slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return verify.MayHideKafka(scheduledKind(f.Name).Harm) }) {
-		scenario.relayWait = verify.RelayWait
-		scenario.Expect += verify.RelayWait
+		setup.relayWait = verify.RelayWait
 	}
 	if (s.has(FaultBacklog) || s.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
 		system.SweepGrace = time.Minute // the sweeper cannot know how long a backlog or the pause after a 503 lasts
 	}
 	// As for tickets, which of them a fault may keep from their recipients is for the other checks.
-	scenario.Undelivered = func(Variant, Plan) int {
+	setup.Undelivered = func(Plan) int {
 		return 3*len(s.Customers) + len(s.Notifications) + len(s.Faults)*(backlogEmails+urgentEmails)
 	}
 }
 
 func (s Schedule) sendsSMS() bool {
-	return s.NeedsSMS() || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
+	return s.NeedsSMS() || s.SMSEvery > 0 || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
 		slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.SMS })
 }
 

@@ -52,17 +52,17 @@ func (s Schedule) reconcileProblem() error {
 }
 
 // AddReconciliation lets the system find out what became of its emails.
-func (s Schedule) AddReconciliation(scenario *Scenario) {
+func (s Schedule) AddReconciliation(setup *Setup) {
 	if s.readsPostfixLog() {
-		scenario.System.PostfixLog = true
+		setup.System.PostfixLog = true
 		// The reader proves an email absent only if the log has one that was sent before it.
-		scenario.Load.Baseline = 1
-		scenario.Load.PerSecond = TicketRate
+		setup.Load.Baseline = 1
+		setup.Load.PerSecond = TicketRate
 	}
 	if !s.asksProvider() {
 		return
 	}
-	system := &scenario.System
+	system := &setup.System
 	system.ReconcileEvery, system.APILog = 500*time.Millisecond, s.Reconcile == ByLog
 	// The fakes end a session with its connection, and their log is 1.5 s late. So absence can be proven within a run.
 	for _, service := range []string{"NOTIFYD_", "MONOLITHD_"} {

@@ -64,12 +64,6 @@ func TestAFaultThatNoScheduleHasIsRefusedWithItsOwner(t *testing.T) {
 			require.ErrorContains(t, Schedule{}.faultProblem(Scheduled{Name: k.Name}), "a schedule cannot use the fault "+k.Name)
 		}
 	}
-	require.ErrorContains(t, unknownFault("kill-at-random", nil), `only in the built-in scenarios; use "mail-service-killed"`)
-	for name, counterpart := range scheduleCounterparts {
-		require.ErrorContains(t, Schedule{}.faultProblem(Scheduled{Name: name}), name)
-		require.ErrorContains(t, FaultOnlyIn("its owner", name), "instead")
-		require.NoError(t, Schedule{OneSender: true}.faultProblem(Scheduled{Name: counterpart}))
-	}
 }
 
 func TestWorkByHandKeepsItsSweeperUnderAPlantedDefect(t *testing.T) {
@@ -78,6 +72,6 @@ func TestWorkByHandKeepsItsSweeperUnderAPlantedDefect(t *testing.T) {
 	for fault, want := range map[string]string{"sent-again": "", "reply-lost": "off"} {
 		s, err := Schedule{Variant: "at-least-once", Faults: []Scheduled{{Name: fault}}}.Scenario("schedule")
 		require.NoError(t, err)
-		require.Equal(t, want, launcher.envOf(s.System)["NOTIFYD_SWEEPER"], fault)
+		require.Equal(t, want, launcher.envOf(s.Sample().System)["NOTIFYD_SWEEPER"], fault)
 	}
 }

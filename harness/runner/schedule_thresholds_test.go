@@ -38,9 +38,9 @@ func TestASavedScheduleGivesTheServicesItsThresholds(t *testing.T) {
 	require.Equal(t, map[string]string{
 		"BOOKINGD_RELAY_DELIVERY_TIMEOUT": "1s", "BOOKINGD_RELAY_PRODUCE_TIMEOUT": "500ms", "BOOKINGD_RELAY_BATCH": "7",
 		"FAILPOINTS": "handover.after=set:2.5s;kafka.batch=set:5",
-	}, scenario.System.Env)
-	require.Contains(t, settings.Changed(scenario.System.Env), evidence.Setting{Name: "FAILPOINTS", Value: scenario.System.Env["FAILPOINTS"]})
-	run := variantRun{scenario: scenario, runner: &Runner{}}
+	}, scenario.Sample().System.Env)
+	require.Contains(t, settings.Changed(scenario.Sample().System.Env), evidence.Setting{Name: "FAILPOINTS", Value: scenario.Sample().System.Env["FAILPOINTS"]})
+	run := variantRun{setup: scenario.Sample(), runner: &Runner{}}
 	require.Equal(t, "true", run.meta().Params[evidence.ParamShortTimers])
 	require.Equal(t, "5", run.meta().Params[evidence.ParamKafkaBatch])
 }

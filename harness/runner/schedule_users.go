@@ -10,7 +10,6 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
-	"mailproof/harness/targets"
 	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )

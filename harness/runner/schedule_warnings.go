@@ -44,7 +44,7 @@ func (s Schedule) faultWarnings(f Scheduled, zeroShare bool) (all []string) {
 	if f.Lasts > 0 && !takesDuration {
 		all = append(all, "lasts is ignored, because this fault takes no duration")
 	}
-	if f.Lasts == 0 && takesDuration && !s.lastsAsTheCampaign(f) {
+	if f.Lasts == 0 && takesDuration && !s.lastsAsTheCampaign(f) && !s.lastsUntilDelivered(f) {
 		all = append(all, "lasts is missing, so it ends at once")
 	}
 	if f.OfBacklog && f.Progress == 0 {

@@ -29,7 +29,7 @@ func TestTheChecksKnowTheRealDefaults(t *testing.T) {
 	for _, name := range append([]string{"SWEEPER_GRACE"}, retryVariables...) {
 		delete(system.Env, "NOTIFYD_"+name)
 	}
-	env := variablesOf(t, Scenario{System: system}, AtLeastOnce())
+	env := variablesOf(t, scenarioOf(Setup{System: system}), AtLeastOnce())
 	require.Contains(t, env, "NOTIFYD_LEASE")
 	require.Empty(t, settings.Changed(env))
 }

@@ -63,7 +63,7 @@ func (x *variantRun) snapshot(ctx context.Context) (evidence.Final, error) {
 // alertMayCome reports an UNKNOWN email without an alert, while the sweeper's grace lasts. If a process
 // dies between the two commits, nothing is pending until the sweeper raises the alert.
 func (x *variantRun) alertMayCome(final evidence.Final, waited time.Duration) bool {
-	grace := max(x.scenario.System.SweepGrace, x.scenario.System.Lease) + sweepSlack // the monolith's is its lease
+	grace := max(x.setup.System.SweepGrace, x.setup.System.Lease) + sweepSlack // the monolith's is its lease
 	if waited >= grace || grace > snapshotBound {
 		return false
 	}
@@ -72,7 +72,7 @@ func (x *variantRun) alertMayCome(final evidence.Final, waited time.Duration) bo
 
 // awaitSweeper waits for such an alert under the default settings, where the grace is too long for [variantRun.snapshot].
 func (x *variantRun) awaitSweeper(ctx context.Context) error {
-	system := x.scenario.System
+	system := x.setup.System
 	if system.SweepEvery != 0 || system.SweepGrace <= snapshotBound {
 		return ctx.Err()
 	}
@@ -92,10 +92,10 @@ func (x *variantRun) awaitSweeper(ctx context.Context) error {
 
 // readLateLog catches up with the write-ahead log, if that was left unread during the load.
 func (x *variantRun) readLateLog(ctx context.Context) error {
-	if !x.scenario.System.readsLogLate || x.env.changes == nil {
+	if !x.setup.System.readsLogLate || x.env.changes == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, x.scenario.FaultTimeout)
+	ctx, cancel := context.WithTimeout(ctx, x.setup.FaultTimeout)
 	defer cancel()
 	_, err := x.env.changes.count(ctx)
 	return err

@@ -53,7 +53,7 @@ func TestSnapshotIsOfOneMomentWheneverTheSystemChanges(t *testing.T) {
 			journal, err := evidence.Create(filepath.Join(t.TempDir(), evidence.FileName))
 			require.NoError(t, err)
 			x := &variantRun{
-				runner: &Runner{}, scenario: small(), variant: AtLeastOnce(), journal: journal, rested: true,
+				runner: &Runner{}, scenario: small(), setup: small().Sample(), variant: AtLeastOnce(), journal: journal, rested: true,
 				clock: func() int64 { return time.Now().UnixNano() },
 			}
 			x.record(evidence.Record{T: x.clock(), Kind: evidence.KindMeta, Meta: x.meta()})

@@ -50,8 +50,8 @@ func TestAStepThatTimesOutWaitingForTheSystemHasMissedATimeLimit(t *testing.T) {
 	restart := func(_ *Env, now clock) []faults.Fault {
 		return faults.Sequence(now, nil, faults.Killed(hungProcess{}))
 	}
-	hold := func(*Env, clock) []faults.Fault {
-		return []faults.Fault{faults.NewKillWhileHeld(unvisitedServer{}, hungProcess{}, []faults.Kill{{Stage: smtp.StageDot}}, nil, nil)}
+	hold := func(_ *Env, now clock) []faults.Fault {
+		return faults.Sequence(now, nil, faults.KilledWhileHeld(unvisitedServer{}, hungProcess{}, []script.Stage{smtp.StageDot}, nil))
 	}
 	outageOf := func(server evidence.Server, err error) faults.Outage {
 		return faults.Outage{Title: "down", Harm: evidence.Breaking(evidence.Down, server), Inject: func(ctx context.Context) (faults.Witness, error) {
@@ -97,7 +97,7 @@ func TestAStepThatTimesOutWaitingForTheSystemHasMissedATimeLimit(t *testing.T) {
 		"a restart without the mail server":  {during(evidence.MailServer, restart), 20, verify.Fail, "was not ready"},
 		"a restart after an outage":          {after(nil), 20, verify.Fail, "was not ready"},
 		"a restart after a failed repair":    {after(errors.New("no Kafka")), 20, verify.Invalid, "may not have repaired"},
-		"no send":                            {hold, 20, verify.Fail, "no session reached stage dot, then stored within 30s (fault"},
+		"no send":                            {hold, 20, verify.Fail, "no session of notifyd-1 reached stage dot within 30s (fault"},
 		"no send, because the load is over":  {hold, 2, verify.Invalid, "too few customers"},
 		"no send without the mail server":    {during(evidence.MailServer, hold), 20, verify.Invalid, "in place meanwhile"},
 		"a wait without a limit of its own":  {unlimited, 20, verify.Fail, "(fault command waited 18"},
@@ -106,8 +106,10 @@ func TestAStepThatTimesOutWaitingForTheSystemHasMissedATimeLimit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			launcher := &fakeLauncher{settle: time.Second}
 			s := small()
-			s.Load.Bookings = c.customers
-			s.Faults = func(env *Env) []faults.Fault { return c.steps(env, launcher.clock) }
+			s = s.With(func(s *Setup) {
+				s.Load.Bookings = c.customers
+				s.Faults = func(env *Env) []faults.Fault { return c.steps(env, launcher.clock) }
+			})
 			requireHang(t, launcher, s, c.want, c.text)
 		})
 	}
@@ -144,7 +146,7 @@ func TestACustomerWhoGetsNoResponseHasWaitedForTheSystem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := func() int64 { return time.Now().UnixNano() }
 		target := silentBookings{&fakeTarget{}}
-		x := &variantRun{scenario: small(), clock: clock, env: &Env{Target: target}, plan: Plan{DuringFaults: []Booking{{ID: "b1"}}}}
+		x := &variantRun{scenario: small(), setup: small().Sample(), clock: clock, env: &Env{Target: target}, plan: Plan{DuringFaults: []Booking{{ID: "b1"}}}}
 		x.clients = NewClients(target, clock, func(evidence.Record) {})
 		require.NoError(t, x.injectFaults(t.Context()))
 		require.Len(t, x.findings.Timeouts, 1)

@@ -83,7 +83,7 @@ func (p *Plan) drawConfiguration(s *runner.Schedule) {
 		return
 	}
 	d := dealer{seed: p.Seed - uint64(p.drawn), r: rand.New(rand.NewPCG(p.Seed, 1)), index: p.index()} //nolint:gosec // a count
-	s.Attempts = max(leastAttempts(*s), 1+d.deal("attempts", runner.MostAttempts, sameStratum))
+	s.Attempts = max(leastAttempts(*s), 1+d.deal("attempts", runner.UsualAttempts, sameStratum))
 	// Three groups of four share, because most of their customers still have an address of their own.
 	if d.deal("addresses", 4, sameStratum) > 0 && !s.Needs(faults.NeedsOwnAddress) {
 		s.ShareAddresses(d.r)
@@ -105,7 +105,7 @@ func leastAttempts(s runner.Schedule) int {
 	least := 1
 	for _, f := range s.Faults {
 		if strings.Contains(f.Queue, ".retry.") {
-			return runner.MostAttempts
+			return runner.UsualAttempts
 		}
 		if f.When == "FAILED" {
 			least = 2
@@ -155,7 +155,7 @@ func plainerConfigurations(s runner.Schedule) (all []runner.Schedule) {
 	if len(s.Settings) > 1 {
 		with(func(c *runner.Schedule) { c.Settings = nil })
 	}
-	if s.Attempts != 0 {
+	if s.Attempts != 0 && s.Attempts <= runner.UsualAttempts { // more of them may be what its kills need
 		with(func(c *runner.Schedule) { c.Attempts = 0 })
 	}
 	if s.SharedAddresses {

@@ -116,3 +116,24 @@ func TestShrinkingKeepsOnlyTheConfigurationThatMatters(t *testing.T) {
 	require.False(t, last.Schedule.SharedAddresses)
 	require.Zero(t, last.Schedule.Faults[0].Delay)
 }
+
+func TestASmallerScheduleDropsTheDemandsThatItCouldNotMeet(t *testing.T) {
+	t.Parallel()
+	s := runner.Schedule{
+		Variant: "at-least-once", Attempts: 9, Checks: []string{"faults-under-load", "nothing-lost"},
+		Customers: []runner.Booking{{ID: "a", Recipient: "a@x.test"}, {ID: "b", Recipient: "b@x.test"}},
+		Faults:    []runner.Scheduled{{Name: "kill-at-random", Times: 8}},
+		Minimums:  runner.Minimums{Confirmed: 2, Injections: map[string]int{"kill-at-random": 8}},
+	}
+	found := &Found{Schedule: s}
+	found.Result.Findings = []verify.Finding{{Invariant: "nothing-lost", Verdict: verify.Fail}}
+	smaller := candidates(found)
+	require.NotEmpty(t, smaller)
+	for _, c := range smaller {
+		_, err := c.Scenario("smaller")
+		require.NoError(t, err)
+		require.Zero(t, c.Minimums)
+		require.Equal(t, []string{"nothing-lost"}, c.Checks)
+		require.Equal(t, 9, c.Attempts)
+	}
+}

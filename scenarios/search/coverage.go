@@ -29,7 +29,7 @@ const reaction = int64(100 * time.Millisecond)
 // add counts what a run has visited. It reads the states from the write-ahead log.
 func (c Coverage) add(h *evidence.History) {
 	for _, f := range h.Faults {
-		if !tookEffect(&f) || !slices.Contains(runner.ScheduledFaults(false), f.Name) {
+		if !tookEffect(&f) || !slices.Contains(runner.SearchedFaults(false), f.Name) {
 			continue
 		}
 		type entered struct {
@@ -118,7 +118,7 @@ func meets(fault, state string) bool {
 }
 
 func fields(monolith bool) (all []field) {
-	for _, fault := range runner.ScheduledFaults(monolith) {
+	for _, fault := range runner.SearchedFaults(monolith) {
 		for _, state := range runner.States(monolith) {
 			if meets(fault, state) {
 				all = append(all, field{fault, state})
@@ -168,14 +168,14 @@ func (c Coverage) clone() Coverage {
 func (c Coverage) Table(monolith bool) string {
 	var b strings.Builder
 	width := 0
-	for _, fault := range runner.ScheduledFaults(monolith) {
+	for _, fault := range runner.SearchedFaults(monolith) {
 		width = max(width, len(fault))
 	}
 	fmt.Fprintf(&b, "%-*s", width, "fault, and emails then in")
 	for _, state := range runner.States(monolith) {
 		fmt.Fprintf(&b, " %9s", state)
 	}
-	for _, fault := range runner.ScheduledFaults(monolith) {
+	for _, fault := range runner.SearchedFaults(monolith) {
 		fmt.Fprintf(&b, "\n%-*s", width, fault)
 		for _, state := range runner.States(monolith) {
 			n := "·"

@@ -87,7 +87,7 @@ func TestEverySeedDrawsAShopsEmailsOnMonolithdAndSomeWithTheLogReader(t *testing
 		for _, s := range shops {
 			scenario, err := s.Scenario("shop")
 			require.NoError(t, err)
-			require.Contains(t, scenario.Checks, "transactions-are-kept")
+			require.Contains(t, scenario.Sample().Checks, "transactions-are-kept")
 			if s.Reconcile == runner.ByPostfixLog {
 				withReader++
 			}

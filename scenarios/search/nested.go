@@ -24,7 +24,7 @@ const (
 func pair(inner, outer string) field { return field{inner, "while " + outer} }
 
 func scheduled(monolith bool, is func(faults.Kind) bool) []string {
-	return slices.DeleteFunc(runner.ScheduledFaults(monolith), func(name string) bool { return !is(kind(name)) })
+	return slices.DeleteFunc(runner.SearchedFaults(monolith), func(name string) bool { return !is(kind(name)) })
 }
 
 func outers(monolith bool) []string { return scheduled(monolith, faults.Kind.Holds) }

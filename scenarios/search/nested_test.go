@@ -72,5 +72,5 @@ func TestReportsArriveWhilePostgresRefusesConnections(t *testing.T) {
 	}))
 	scenario, err := s.Scenario("in-turn")
 	require.NoError(t, err)
-	require.Contains(t, scenario.Checks, "reports-are-recorded")
+	require.Contains(t, scenario.Sample().Checks, "reports-are-recorded")
 }

@@ -66,7 +66,7 @@ func (s *Search) Report() summary.Search {
 		Tried: []string{}, NotTried: []string{}, Coverage: s.Coverage.Table(s.Monolith), Repeated: s.repeated, Outcomes: p.Outcomes,
 		Runs: slices.Clone(s.runs), FaultTexts: faultTexts(s.runs),
 	}
-	for _, name := range runner.ScheduledFaults(s.Monolith) {
+	for _, name := range runner.SearchedFaults(s.Monolith) {
 		if s.tried[name] {
 			r.Tried = append(r.Tried, name)
 		} else {

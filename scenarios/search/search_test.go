@@ -140,8 +140,8 @@ func TestTheSearchGivesAFailingProviderABackup(t *testing.T) {
 	plan := Plan{Planned: Coverage{}, drawn: slices.IndexFunc(groups, func(g group) bool { return g.faults == catalogue.GroupFailover })}
 	scenario, err := plan.Next().Scenario("schedule")
 	require.NoError(t, err)
-	require.Contains(t, scenario.FaultNames, "provider-fails")
-	require.True(t, scenario.System.Backup)
+	require.Contains(t, scenario.Sample().FaultNames, "provider-fails")
+	require.True(t, scenario.Sample().System.Backup)
 }
 
 func TestMonolithdUsesRabbitMQOnlyWhereThatRuns(t *testing.T) {
@@ -165,7 +165,7 @@ func TestTheFirstSchedulesHaveEachFaultThatStopsNoServer(t *testing.T) {
 			for range groups {
 				plan.Next()
 			}
-			for _, name := range runner.ScheduledFaults(monolith) {
+			for _, name := range runner.SearchedFaults(monolith) {
 				if kind(name).Needs&catalogue.NeedsServers == 0 {
 					require.NotEmpty(t, plan.Planned[name], "%s is in no group with seed %d", name, seed)
 				}
@@ -180,7 +180,7 @@ func TestLongEachFaultComesSoonAndEveryScheduleCanBeRun(t *testing.T) {
 	}
 	t.Parallel()
 	for _, monolith := range []bool{false, true} {
-		plan, faults := Plan{Monolith: monolith, Planned: Coverage{}}, len(runner.ScheduledFaults(monolith))
+		plan, faults := Plan{Monolith: monolith, Planned: Coverage{}}, len(runner.SearchedFaults(monolith))
 		for n := range 3 * len(fields(monolith)) {
 			_, err := plan.Next().Scenario("schedule")
 			require.NoError(t, err)
@@ -344,7 +344,7 @@ func TestTheReportSaysWhatWasTriedAndWhatRanTwice(t *testing.T) {
 	passed := r.Schedules - 1
 	require.Equal(t, verify.Outcomes{Confirmed: 3 * passed, Delivered: passed, Cancelled: 2 * passed}, r.Outcomes)
 	require.Equal(t, []string{"reply-lost"}, r.Tried)
-	require.Len(t, r.NotTried, len(runner.ScheduledFaults(false))-1)
+	require.Len(t, r.NotTried, len(runner.SearchedFaults(false))-1)
 	require.Equal(t, []summary.Repeated{{Schedule: "0002", First: found(verify.Invalid, "on-time").Findings[0], Alone: verify.Pass}}, r.Repeated)
 }
 
@@ -417,7 +417,7 @@ func TestASearchOpensWithKillsAndTheSeedOrdersTheOtherGroups(t *testing.T) {
 		first := plan.Next()
 		scenario, err := first.Scenario("schedule")
 		require.NoError(t, err)
-		require.Subset(t, scenario.FaultNames, []string{"mail-service-killed", "killed-after-storing", "reply-lost"})
+		require.Subset(t, scenario.Sample().FaultNames, []string{"mail-service-killed", "killed-after-storing", "reply-lost"})
 		require.Equal(t, "at-most-once", first.Variant)
 		require.Positive(t, first.Marketing)
 		require.True(t, slices.ContainsFunc(first.Customers, func(b runner.Booking) bool { return b.Overtaken }))

@@ -52,7 +52,7 @@ func (s *Search) atOnce(f *Found, schedule runner.Schedule) int {
 
 // candidates are smaller schedules, those first that leave out most.
 func candidates(f *Found) (all []runner.Schedule) {
-	s := f.Schedule
+	s := withoutDemands(f)
 	with := func(change func(c *runner.Schedule)) {
 		c := s
 		change(&c)
@@ -127,6 +127,17 @@ func candidates(f *Found) (all []runner.Schedule) {
 		})
 	}
 	return all
+}
+
+// withoutDemands returns the schedule without the minimums and further checks that a smaller one could not meet.
+func withoutDemands(f *Found) runner.Schedule {
+	s := f.Schedule
+	s.Minimums.Injections = nil
+	if len(s.Customers) > 0 { // else the minimum says for how long they come
+		s.Minimums.Confirmed = 0
+	}
+	s.Checks = slices.DeleteFunc(slices.Clone(s.Checks), func(name string) bool { return name != f.Check() })
+	return s
 }
 
 // soonest is when a customer comes after faults that begin at once.

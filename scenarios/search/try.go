@@ -51,7 +51,7 @@ type Numbered struct {
 // Likely returns the schedules with which a search begins, those first that are most like a scenario with one
 // variant. It leaves out those that run alone.
 func Likely(seed uint64, like runner.Scenario) (all []Numbered) {
-	plan := Plan{Seed: seed, Monolith: like.System.Monolith, Planned: Coverage{}}
+	plan := Plan{Seed: seed, Monolith: like.Sample().System.Monolith, Planned: Coverage{}}
 	for n := range len(groups) {
 		if schedule := plan.Next(); !mustRunAlone(schedule) {
 			all = append(all, Numbered{schedule, n + 1})
@@ -67,7 +67,7 @@ func likeness(s runner.Schedule, like runner.Scenario) (points int) {
 	if s.Marketing > 0 {
 		has = append(slices.Clone(has), runner.Scheduled{Name: "flood"})
 	}
-	for _, name := range like.FaultNames {
+	for _, name := range like.Sample().FaultNames {
 		want, _ := faults.Find(faults.BuiltIn, name)
 		best := 0
 		for _, f := range has {

@@ -153,9 +153,9 @@ func specifiedScenarios() (chosen []runner.Scenario) {
 	all := scenarios.All(scenarios.Draw{})
 	for _, name := range specified {
 		s := all[slices.IndexFunc(all, func(s runner.Scenario) bool { return s.Name == name })]
-		// T6.6 has no faults. The variants that draw some are shown among the other scenarios.
-		s.Variants = slices.DeleteFunc(s.Variants, func(v runner.Variant) bool { return s.Drawn != nil && s.Drawn(v, 1) != nil })
-		if name == "marketing-flood" { // its own title describes those variants too
+		if name == "marketing-flood" {
+			// T6.6 has no faults. The variants that draw some are shown among the other scenarios, and the title describes them too.
+			s.Variants = []runner.Variant{runner.AtLeastOnce()}
 			s.Title = "customers book while 50,000 marketing emails wait; the test then stops the campaign, so most marketing emails are cancelled"
 		}
 		chosen = append(chosen, s)

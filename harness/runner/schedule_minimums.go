@@ -1,0 +1,52 @@
+package runner
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"mailproof/harness/faults"
+)
+
+// Minimums are what a run of a schedule must have tested, beside one effect of each fault.
+type Minimums struct {
+	// Confirmed is how many emails must have been requested and acknowledged; 0 means one.
+	Confirmed int `json:"confirmed,omitempty"`
+	// Injections is how often a fault must have taken effect, by its name.
+	Injections map[string]int `json:"injections,omitempty"`
+	// AllDelivered fails the run unless each confirmed email arrives, even if a fault explains why one is DEAD.
+	AllDelivered bool `json:"all_delivered,omitempty"`
+}
+
+func (s Schedule) minimumsProblem() error {
+	if n := s.Minimums.Confirmed; n < 0 || n > maxCustomers {
+		return fmt.Errorf("minimums: confirmed is %d, and must be from 1 to %d", n, maxCustomers)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Minimums.Injections)) {
+		if !s.has(name) {
+			return fmt.Errorf("minimums: injections names %q, and no fault of the schedule has that name", name)
+		}
+		if n := s.Minimums.Injections[name]; n < 1 {
+			return fmt.Errorf("minimums: injections of %s is %d, and must be at least 1", name, n)
+		}
+	}
+	return nil
+}
+
+// withMinimums changes the setup of a schedule as [Schedule.Minimums] asks.
+func (s Schedule) withMinimums(setup *Setup) {
+	setup.Minimums.Confirmed = max(setup.Minimums.Confirmed, s.Minimums.Confirmed)
+	setup.Minimums.Injections = s.Minimums.Injections
+	if s.Minimums.AllDelivered {
+		setup.Undelivered = nil
+	}
+}
+
+// mayRemoveDeadLetters reports that an email may be DEAD, or leave that state: the system then removes its dead letter
+// at the next comparison with the rows.
+func (s Schedule) mayRemoveDeadLetters() bool {
+	hasSteps := slices.ContainsFunc(s.Customers, func(b Booking) bool { return len(b.Then) > 0 })
+	drawsSteps := s.Generated != nil && s.Generated.Cancel+s.Generated.Overtake > 0
+	cancels := hasSteps || drawsSteps || len(s.Notifications) > 0 || s.Marketing > 0 || s.has(faults.CustomersCancelName)
+	return !s.Minimums.AllDelivered || cancels || s.Needs(faults.NeedsDead|faults.NeedsDesk)
+}
