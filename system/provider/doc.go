@@ -11,7 +11,8 @@
 //   - [SenderRejectedError]: the server rejects this client, not the email
 //     (greeting, EHLO, STARTTLS, AUTH, a quota, a blocked account).
 //
-// One table says whether a reply is [About] the email, the rate or the account.
+// One table says whether a reply is [About] the email, the rate or the account, and [ResultOf] names what follows for
+// the sending side.
 //
 // emersion/go-smtp speaks SMTP. It cannot tell a reply that broke off ("250 2.0.")
 // from a whole one, so type conn gives it whole lines only.

@@ -24,6 +24,8 @@ import (
 	"sync"
 	"time"
 	"uuid"
+
+	"mailproof/system/provider"
 )
 
 // Class is the priority of a request. A lower class goes first.
@@ -48,28 +50,9 @@ type Limits struct {
 
 func (l Limits) reserve() int { return max(0, cmp.Or(l.Reserve, (l.DailyQuota+4)/5)) }
 
-// Kind of a reply.
-type Kind int
-
-const (
-	Unused   Kind = iota // no request was made
-	Accepted             // the provider counts the request
-	Unknown              // the provider may have counted the request
-	Refused              // for another reason than a limit
-	Throttled
-
-	// Later reports about an accepted SMS.
-	delivered
-	senderFailed
-	countryFailed
-	probed // an SMS goes to a paused country
-
-	accountFailed // a later report about an accepted email
-)
-
 // Reply is the result of a request.
 type Reply struct {
-	Kind       Kind
+	Result     provider.Result
 	RetryAfter time.Duration
 	Text       string // of a throttle, for the alert
 	// Again is true if this email was throttled before. Suspect is true if other emails were accepted meanwhile, so
@@ -208,11 +191,11 @@ func (p *Permit) Done(r Reply) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	e.Reply, e.at = r, b.clock()
-	if r.Kind == Throttled {
+	if r.Result == provider.Throttled {
 		b.limited, b.hold = true, max(b.hold, e.at+r.hold())
 		b.throttles, b.lastReply = b.throttles+1, cmp.Or(r.Text, b.lastReply)
 	}
-	isOrdinary := r.Kind == Accepted && !r.Again && r.Segments <= 1 && b.view.ClosedAt == 0 // it changes no other request's wait
+	isOrdinary := r.Result == provider.Accepted && !r.Again && r.Segments <= 1 && b.view.ClosedAt == 0 // it changes no other request's wait
 	switch {
 	case b.limited && isOrdinary:
 		e.storeBy = e.at + replyDelay
@@ -221,7 +204,7 @@ func (p *Permit) Done(r Reply) {
 	case b.limited:
 		b.events = append(b.events, e)
 		b.kick()
-	case r.Kind == Accepted:
+	case r.Result == provider.Accepted:
 		cells := len(b.own)
 		if b.own = b.own.add(e.at, 1, cellWidth); len(b.own) > cells {
 			b.own = b.own.recent(e.at)

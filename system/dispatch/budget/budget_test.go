@@ -13,6 +13,7 @@ import (
 
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/platform/metrics"
+	"mailproof/system/provider"
 )
 
 func bubble(t *testing.T, f func(t *testing.T)) {
@@ -34,7 +35,7 @@ func request(b *Budget, class Class, limit time.Duration, r Reply) bool {
 	return err == nil
 }
 
-var ok = Reply{Kind: Accepted}
+var ok = Reply{Result: provider.Accepted}
 
 func TestWithoutALimitNothingWaitsOrIsStored(t *testing.T) {
 	bubble(t, func(t *testing.T) {
@@ -54,7 +55,7 @@ func TestRetryAfterHoldsEveryLaneAndProcess(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				cfg := Config{Store: newMemory(), Limits: Limits{Rate: 100}}
 				one, other := New(cfg), New(cfg)
-				request(one, Marketing, time.Hour, Reply{Kind: Throttled, RetryAfter: asked})
+				request(one, Marketing, time.Hour, Reply{Result: provider.Throttled, RetryAfter: asked})
 				time.Sleep(10 * time.Millisecond)
 				require.False(t, request(other, Ticket, want-time.Second, ok))
 				require.True(t, request(other, Ticket, 1100*time.Millisecond, ok))
@@ -95,7 +96,7 @@ func TestUrgentGoesBeforeTheTicketsOfEachProcess(t *testing.T) {
 func TestDailyQuotaKeepsAPartForTickets(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cfg := Config{Store: newMemory(), Limits: Limits{DailyQuota: 100, Reserve: 30}}
-		for _, r := range []Reply{{Kind: Unused}, {Kind: Refused}} {
+		for _, r := range []Reply{{Result: provider.NotSent}, {Result: provider.Deferred}} {
 			require.True(t, request(New(cfg), Marketing, time.Minute, r), "it does not count")
 		}
 		var sent atomic.Int32
@@ -219,7 +220,7 @@ func TestProcessesRaiseOneAlert(t *testing.T) {
 			for range 10 {
 				all[0].ConnectionRefused(true, "432 too many")
 				time.Sleep(3 * time.Second)
-				request(all[1], Ticket, time.Minute, Reply{Kind: Throttled, Text: "432 too many"})
+				request(all[1], Ticket, time.Minute, Reply{Result: provider.Throttled, Text: "432 too many"})
 			}
 		}
 		refuse()

@@ -35,8 +35,20 @@ func (f *failures) expire(now instant) {
 	}
 }
 
+// laterReport is what became known of a message after the provider had accepted it.
+type laterReport int
+
+const (
+	noReport laterReport = iota
+	accountFailed
+	delivered // this and the following are about an SMS
+	senderFailed
+	countryFailed
+	probed // an SMS goes to a paused country
+)
+
 func (f *failures) record(e event) {
-	switch e.Kind {
+	switch e.report {
 	case accountFailed:
 		f.AccountFailedAt = max(f.AccountFailedAt, e.at)
 	case delivered:
@@ -65,10 +77,10 @@ func (b *Budget) CountryFailed(recipient string) { b.note(countryFailed, recipie
 // DeliveredTo notes that an SMS has arrived, which resets the failures of the account and of the recipient's country.
 func (b *Budget) DeliveredTo(recipient string) { b.note(delivered, recipient) }
 
-func (b *Budget) note(kind Kind, recipient string) {
+func (b *Budget) note(report laterReport, recipient string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.events = append(b.events, event{Reply: Reply{Kind: kind}, at: b.clock(), to: sms.DestinationOf(recipient)})
+	b.events = append(b.events, event{report: report, at: b.clock(), to: sms.DestinationOf(recipient)})
 	b.kick()
 }
 
@@ -88,7 +100,7 @@ func (b *Budget) Admit(recipient string) (wait time.Duration) {
 	}
 	wait = known.Countries.Admit(now+b.offset, to, failingProbeGap)
 	if wait == 0 && known.Countries[to.Region].Paused() {
-		b.events = append(b.events, event{Reply: Reply{Kind: probed}, at: now, to: to})
+		b.events = append(b.events, event{report: probed, at: now, to: to})
 		b.kick()
 	}
 	return wait

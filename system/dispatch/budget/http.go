@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 // Lookups makes each request of next take a permit, because the provider counts a lookup like an email.
@@ -22,13 +24,13 @@ func (l lookups) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := l.next.RoundTrip(req)
 	switch {
 	case err != nil:
-		permit.Done(Reply{Kind: Unknown})
+		permit.Done(Reply{Result: provider.Undecided})
 	case resp.StatusCode == http.StatusTooManyRequests:
 		// A lookup's Retry-After holds the emails back only briefly, because the limit may concern lookups alone.
 		wait, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
-		permit.Done(Reply{Kind: Throttled, RetryAfter: time.Duration(min(max(wait, 0), 1)) * time.Second})
+		permit.Done(Reply{Result: provider.Throttled, RetryAfter: time.Duration(min(max(wait, 0), 1)) * time.Second})
 	default:
-		permit.Done(Reply{Kind: Accepted})
+		permit.Done(Reply{Result: provider.Accepted})
 	}
 	return resp, err
 }

@@ -5,19 +5,21 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/provider"
 )
 
 // sentWithin returns how many of 100 requests the provider accepts in a time. Each was throttled before.
 func sentWithin(b *Budget, class Class, limit time.Duration) (sent int) {
 	end := time.Now().Add(limit)
-	for sent < 100 && request(b, class, time.Until(end), Reply{Kind: Accepted, Again: true}) {
+	for sent < 100 && request(b, class, time.Until(end), Reply{Result: provider.Accepted, Again: true}) {
 		sent++
 	}
 	return sent
 }
 
 func TestARateFromProbesDoesNotOutlastTheOutage(t *testing.T) {
-	throttled := Reply{Kind: Throttled}
+	throttled := Reply{Result: provider.Throttled}
 	for name, c := range map[string]struct {
 		class Class
 		last  []Reply // of the outage
@@ -63,7 +65,7 @@ func TestAFailureOfTheAccountPausesEveryProcessUntilProbesStopFailing(t *testing
 			require.True(t, request(other, Lookup, time.Second, ok))
 			require.False(t, request(other, Urgent, 9*time.Second, ok))
 			require.Contains(t, other.PauseReason(Ticket), "paused")
-			require.True(t, request(other, Ticket, 2*time.Second, Reply{Kind: Unused}))
+			require.True(t, request(other, Ticket, 2*time.Second, Reply{Result: provider.NotSent}))
 			require.True(t, request(other, Ticket, time.Second, ok), "a probe")
 			require.False(t, request(reported, Ticket, 5*time.Second, ok), "only one")
 		}

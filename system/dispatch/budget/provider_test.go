@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 // memory is a store whose answers take a millisecond.
@@ -139,11 +141,11 @@ func (t *trial) request() Reply {
 	time.Sleep(time.Duration(float64(t.takes) * (0.6 + 0.8*t.draw((*rand.Rand).Float64))))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now, reply := time.Since(t.began), Reply{Kind: Accepted}
+	now, reply := time.Since(t.began), Reply{Result: provider.Accepted}
 	if !t.limiter(now) {
-		reply = Reply{Kind: Throttled, RetryAfter: t.retryAfter}
+		reply = Reply{Result: provider.Throttled, RetryAfter: t.retryAfter}
 	}
-	if now >= t.from && reply.Kind == Accepted {
+	if now >= t.from && reply.Result == provider.Accepted {
 		t.accepted++
 	} else if now >= t.from {
 		t.throttled++
@@ -162,12 +164,12 @@ func (t *trial) send(ctx context.Context, b *Budget, class Class, since time.Tim
 			return
 		}
 		reply := t.request()
-		if reply.Kind == Accepted {
+		if reply.Result == provider.Accepted {
 			time.Sleep(t.stores)
 		}
 		reply.Again = n > 0
 		permit.Done(reply)
-		if reply.Kind == Accepted {
+		if reply.Result == provider.Accepted {
 			return
 		}
 		time.Sleep(max(reply.RetryAfter, min(50*time.Millisecond<<min(n, 6), 2*time.Second)))

@@ -10,13 +10,14 @@ import (
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/dispatch/sms"
 	"mailproof/system/platform/metrics"
+	"mailproof/system/provider"
 )
 
 func TestStatedRateCountsSegments(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b, began := New(Config{Limits: Limits{Rate: 1}, Store: newMemory()}), time.Now()
 		for range 50 {
-			require.True(t, request(b, Ticket, time.Minute, Reply{Kind: Accepted, Segments: 3}))
+			require.True(t, request(b, Ticket, time.Minute, Reply{Result: provider.Accepted, Segments: 3}))
 		}
 		require.InDelta(t, 150/headroom, time.Since(began).Seconds(), 10)
 	})
@@ -29,8 +30,8 @@ func TestRunOfSenderFailuresPausesEveryProcess(t *testing.T) {
 		go sender.Run(t.Context(), raised, metrics.New())
 		sendsFreely := func() bool {
 			time.Sleep(3 * refreshEvery)
-			request(sender, Ticket, time.Second, Reply{Kind: Accepted}) // may be the probe
-			return request(sender, Ticket, time.Second, Reply{Kind: Accepted})
+			request(sender, Ticket, time.Second, Reply{Result: provider.Accepted}) // may be the probe
+			return request(sender, Ticket, time.Second, Reply{Result: provider.Accepted})
 		}
 		fail := func(recipients int) {
 			for i := range 2 * sms.PauseThreshold {
@@ -42,7 +43,7 @@ func TestRunOfSenderFailuresPausesEveryProcess(t *testing.T) {
 		fail(sms.PauseThreshold)
 		require.False(t, sendsFreely())
 		require.Equal(t, 1, raised.count())
-		require.True(t, request(sender, Ticket, failingProbeGap, Reply{Kind: Accepted}))
+		require.True(t, request(sender, Ticket, failingProbeGap, Reply{Result: provider.Accepted}))
 		receiver.DeliveredTo("+4915112345678")
 		require.True(t, sendsFreely())
 		fail(sms.PauseThreshold)
@@ -66,7 +67,7 @@ func TestFailuresInOneCountryPauseOnlyThatCountry(t *testing.T) {
 		require.Positive(t, sender.Admit(fresh), "a delivery to another country proves nothing")
 		require.Equal(t, 1, raised.count())
 		for range 10 {
-			require.True(t, request(sender, Ticket, time.Second, Reply{Kind: Accepted}))
+			require.True(t, request(sender, Ticket, time.Second, Reply{Result: provider.Accepted}))
 			require.Zero(t, sender.Admit(german))
 		}
 

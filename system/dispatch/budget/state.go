@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"mailproof/system/dispatch/sms"
+	"mailproof/system/provider"
 )
 
 // instant is a time of the database's clock, since 1970.
@@ -234,37 +235,37 @@ func (s *state) probeGap(class Class, took time.Duration) time.Duration {
 	return min(gap, maxProbeGap)
 }
 
-// event is the end of a request, or the return of an unused permit.
+// event is the end of a request, the return of an unused permit, or a later report.
 type event struct {
 	Reply
 	class     Class
 	began, at instant
-	storeBy   instant         // until then the event waits for a write that it can share; by this process's clock
-	gap       time.Duration   // since the previous request
-	waited    bool            // a limit held the request back
-	counted   bool            // by [state.take]
+	storeBy   instant       // until then the event waits for a write that it can share; by this process's clock
+	gap       time.Duration // since the previous request
+	waited    bool          // a limit held the request back
+	counted   bool          // by [state.take]
+	report    laterReport
 	to        sms.Destination // of a later report
 }
 
 func (s *state) apply(e event, l Limits) {
-	if e.counted && e.Kind != Accepted && e.Kind != Unknown {
+	if e.report != noReport {
+		s.record(e)
+		return
+	}
+	if e.counted && !e.Result.MayHaveArrived() {
 		s.count(e.at, e.class, l, -1)
 	}
 	if l.Rate > 0 && e.Segments > 1 {
 		s.Next += time.Duration(e.Segments-1) * s.interval(l)
 	}
-	s.record(e)
-	switch e.Kind {
-	case Accepted:
+	switch e.Result {
+	case provider.Accepted:
 		s.accepted(e, l)
-	case Throttled:
+	case provider.Throttled:
 		s.throttled(e)
-	case Refused: // the request may not have tested the limit, so the next request does
-		s.ProbeAt[e.class] = min(s.ProbeAt[e.class], e.at)
-		// The request may also have counted towards the limit. The next throttle corrects a rate that is too high, but
-		// nothing corrects a rate that is too low.
-		s.Accepted = s.Accepted.add(e.at, 1, cellWidth)
-	case Unused:
+	case provider.Lost, provider.Undecided:
+	case provider.NotSent:
 		if e.counted {
 			s.Next -= s.interval(l)
 			s.Last = min(s.Last, e.began-e.gap)
@@ -273,6 +274,11 @@ func (s *state) apply(e event, l Limits) {
 				s.LastProbe = 0
 			}
 		}
+	default: // refused for another reason: the request may not have tested the limit, so the next request does
+		s.ProbeAt[e.class] = min(s.ProbeAt[e.class], e.at)
+		// The request may also have counted towards the limit. The next throttle corrects a rate that is too high, but
+		// nothing corrects a rate that is too low.
+		s.Accepted = s.Accepted.add(e.at, 1, cellWidth)
 	}
 }
 

@@ -1,6 +1,10 @@
 package scheduler
 
-import "time"
+import (
+	"time"
+
+	"mailproof/system/provider"
+)
 
 // A saturated lane claims the next email of a connection while that connection is still busy. This email is the follower,
 // and the one that has the connection is the holder. The follower becomes the holder with the holder's reply, so no
@@ -22,7 +26,7 @@ const (
 // that has been busy for longest.
 func (u *Upstream) placesAhead() (first *Connection, n int) {
 	isSaturated := (u.freeCapacity() <= 0 && !u.isGrowing) || (len(u.idle) == 0 && u.limit.isPartial())
-	isHealthy := u.load.stuck == 0 && u.health.breaker.result == Nothing
+	isHealthy := u.load.stuck == 0 && !u.health.breaker.result.ConcernsProvider()
 	if !isSaturated || !isHealthy || u.share.state == yielding {
 		return nil, 0
 	}
@@ -92,14 +96,14 @@ func (a *attempt) judgeFollowers(reply Reply) {
 	c := a.connection
 	u := a.upstream
 	u.watchFollower(a)
-	c.isQuick = reply.Result == Accepted && reply.ServerTime < quickWithin
+	c.isQuick = reply.Result == provider.Accepted && reply.ServerTime < quickWithin
 	// The follower's envelope leaves with the dot. Until then, a fault of the holder's own does not concern it.
-	isOwnFault := a.dotAt == 0 && (reply.Result == Permanent || reply.Result == Nothing)
-	if reply.Result != Accepted && !isOwnFault {
+	isOwnFault := a.dotAt == 0 && (reply.Result == provider.Permanent || !reply.Result.ConcernsProvider())
+	if reply.Result != provider.Accepted && !isOwnFault {
 		c.recallFollower(HolderFailed)
 	}
 	// An API's throttle asks the whole client to wait. Over SMTP, each recall might cost a login.
-	if reply.Result == Throttled && !u.Lane.LoginProbes {
+	if reply.Result == provider.Throttled && !u.Lane.LoginProbes {
 		for _, other := range u.Provider.upstreams {
 			for _, holder := range other.attempts {
 				holder.connection.recallFollower(LanePaused)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/provider"
 )
 
 // saturate returns a lane whose four connections have each had an email accepted, and now send the next one.
@@ -69,7 +71,7 @@ func TestNothingIsClaimedAheadWhileTheLaneCanOpenAConnection(t *testing.T) {
 	w, _ := saturate(t, func(cfg *LaneConfig) { cfg.MinSize, cfg.MaxSize = 6, 6 })
 	require.Empty(t, w.followers())
 	for _, dial := range slices.Clone(w.dials) {
-		w.endDial(dial, Crowded)
+		w.endDial(dial, provider.Crowded)
 	}
 	w.claimAll()
 	require.Len(t, w.followers(), 4, "the provider allows no more")
@@ -77,7 +79,7 @@ func TestNothingIsClaimedAheadWhileTheLaneCanOpenAConnection(t *testing.T) {
 
 func TestNothingIsClaimedAheadWhileTheLaneGrows(t *testing.T) {
 	w, _ := saturate(t, func(cfg *LaneConfig) { cfg.Campaigns, cfg.MaxSize = true, 8 })
-	w.endDial(w.dials[0], Accepted)
+	w.endDial(w.dials[0], provider.Accepted)
 	w.claimAll()
 	require.Len(t, w.assignments, 5)
 	require.Empty(t, w.followers())
@@ -87,11 +89,11 @@ func TestNothingIsClaimedAheadWhileAnAttemptIsSlow(t *testing.T) {
 	w, l := saturate(t, asItIs)
 	slow := w.assignments[0].Recipient
 	w.offerMany(l, "more#@example.test", 600)
-	w.run(slowAfter+100*ms, func(_, recipient string) Result {
+	w.run(slowAfter+100*ms, func(_, recipient string) provider.Result {
 		if recipient == slow {
-			return Nothing
+			return provider.NoSession
 		}
-		return Accepted
+		return provider.Accepted
 	})
 	w.claimAll()
 	require.NotEmpty(t, l.waiting)
@@ -101,7 +103,7 @@ func TestNothingIsClaimedAheadWhileAnAttemptIsSlow(t *testing.T) {
 func TestNothingIsClaimedAheadWithoutAPermit(t *testing.T) {
 	w, _ := saturate(t, asItIs)
 	holder, follower := w.firstPair()
-	w.reply(holder, Accepted)
+	w.reply(holder, provider.Accepted)
 	w.endAssignment(holder)
 	require.Len(t, w.asks, 1)
 	require.Equal(t, []*assignment{follower}, w.usersOf(follower.Connection))
@@ -110,7 +112,7 @@ func TestNothingIsClaimedAheadWithoutAPermit(t *testing.T) {
 func TestAFollowerBeginsWithTheReplyAndTheNextOneWaitsForTheOutcome(t *testing.T) {
 	w, _ := saturate(t, asItIs)
 	holder, follower := w.firstPair()
-	w.reply(holder, Accepted)
+	w.reply(holder, provider.Accepted)
 	require.Equal(t, &Turn{Entry: follower.Entry}, follower.turn)
 	w.claimAll()
 	require.Len(t, w.assignments, 8, "a kill would leave more than twice the connections unresolved")
@@ -123,7 +125,7 @@ func TestOnlyAQuickConnectionGetsAFollower(t *testing.T) {
 	w, _ := saturate(t, asItIs)
 	holder, follower := w.firstPair()
 	w.sleep(quickWithin)
-	w.reply(holder, Accepted)
+	w.reply(holder, provider.Accepted)
 	w.endAssignment(holder)
 	w.claimAll()
 	require.Equal(t, []*assignment{follower}, w.usersOf(follower.Connection))
@@ -131,17 +133,17 @@ func TestOnlyAQuickConnectionGetsAFollower(t *testing.T) {
 
 func TestWhatAReplyMeansForTheFollower(t *testing.T) {
 	for _, c := range []struct {
-		result               Result
+		result               provider.Result
 		afterDot, isRecalled bool
 	}{
-		{Accepted, true, false},
-		{Permanent, false, false},
-		{Permanent, true, true},
-		{Deferred, false, true},
-		{Deferred, true, true},
-		{Throttled, false, true},
-		{Lost, true, true},
-		{Nothing, true, true},
+		{provider.Accepted, true, false},
+		{provider.Permanent, false, false},
+		{provider.Permanent, true, true},
+		{provider.Deferred, false, true},
+		{provider.Deferred, true, true},
+		{provider.Throttled, false, true},
+		{provider.Lost, true, true},
+		{provider.NoSession, true, true},
 	} {
 		w, _ := saturate(t, asItIs)
 		holder, follower := w.firstPair()
@@ -153,20 +155,20 @@ func TestWhatAReplyMeansForTheFollower(t *testing.T) {
 		require.Len(t, w.followers(), 3, "the other connections go on: %+v", c)
 		w.endAssignment(holder)
 		w.claimAll()
-		require.Equal(t, c.result == Accepted, len(w.usersOf(follower.Connection)) == 2, "only a 250 lets another email follow: %+v", c)
+		require.Equal(t, c.result == provider.Accepted, len(w.usersOf(follower.Connection)) == 2, "only a 250 lets another email follow: %+v", c)
 	}
 }
 
 func TestNothingIsClaimedAheadUntilASuccessFollowsAFailure(t *testing.T) {
 	w, _ := saturate(t, asItIs)
 	quick, next := w.firstPair()
-	w.reply(quick, Accepted)
+	w.reply(quick, provider.Accepted)
 	w.sleep(ms)
 	failing, recalled := w.firstPair()
-	w.reply(failing, Accepted)
+	w.reply(failing, provider.Accepted)
 	w.endAssignment(failing)
 	recalled.attempt.began = w.now // later than each success
-	w.reply(recalled, Throttled)
+	w.reply(recalled, provider.Throttled)
 	w.endAssignment(quick)
 	w.claimAll()
 	require.Equal(t, []*assignment{next}, w.usersOf(next.Connection))
@@ -197,8 +199,8 @@ func TestAllFollowersAreRecalled(t *testing.T) {
 func TestAPauseOfTheProviderRecallsTheFollowersOfOtherConnections(t *testing.T) {
 	for name, c := range map[string]struct {
 		isSMTP bool
-		result Result
-	}{"a rejected login": {true, LoginRejected}, "the throttle of an API": {false, Throttled}} {
+		result provider.Result
+	}{"a rejected login": {true, provider.LoginRejected}, "the throttle of an API": {false, provider.Throttled}} {
 		w, _ := saturate(t, func(cfg *LaneConfig) { cfg.LoginProbes = c.isSMTP })
 		holder, _ := w.firstPair()
 		w.reply(holder, c.result)
@@ -210,7 +212,7 @@ func TestAProcessThatWasPausedRecallsAlthoughTheReplyIsThere(t *testing.T) {
 	w, _ := saturate(t, asItIs)
 	holder, follower := w.firstPair()
 	w.now += slowAfter
-	w.reply(holder, Accepted)
+	w.reply(holder, provider.Accepted)
 	require.Equal(t, HolderSlow, follower.turn.Recall)
 }
 
@@ -218,10 +220,10 @@ func TestNothingIsClaimedAheadWhileAMoreUrgentProcessNeedsAConnection(t *testing
 	w, _ := saturate(t, asItIs)
 	w.step(func() { w.s.Provider(primary).PeersChanged(Peers{Need: needOf(Urgent, 0)}) })
 	holder, follower := w.firstPair()
-	w.reply(holder, Accepted)
+	w.reply(holder, provider.Accepted)
 	w.endAssignment(holder)
 	w.claimAll()
-	w.reply(follower, Accepted)
+	w.reply(follower, provider.Accepted)
 	w.endAssignment(follower)
 	require.NotContains(t, w.open, follower.Connection)
 }

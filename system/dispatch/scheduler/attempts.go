@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 const (
@@ -136,7 +138,7 @@ func (e *Entry) Claimed(facts Facts) Reason {
 		if a.isProbe {
 			b.probedAt = u.s.now
 		}
-		if a.isProbe && b.result == Lost { // no further email is risked until this probe has its result
+		if a.isProbe && b.result == provider.Lost { // no further email is risked until this probe has its result
 			b.probedAt += maxSilence
 		}
 	}
@@ -172,7 +174,7 @@ func (u *Upstream) watch(a *attempt) {
 	}
 	if a.dotAt > 0 && !a.overdue && u.s.reachedOrSetTimer(a.dotAt+maxSilence) {
 		a.overdue = true
-		u.health.fail(a.entry, failure{result: Lost, cause: errOverdue, began: a.began, isIndependent: u.health.remember(a.entry, false)})
+		u.health.fail(a.entry, failure{result: provider.Lost, cause: errOverdue, began: a.began, isIndependent: u.health.remember(a.entry, false)})
 		u.s.do(Overdue{a.entry})
 	}
 }
@@ -255,7 +257,7 @@ func (e *Entry) endAttempt() {
 		return
 	}
 	a.releaseNextProbe()
-	if a.reply != nil && a.reply.Result == Accepted {
+	if a.reply != nil && a.reply.Result == provider.Accepted {
 		a.upstream.grow(a)
 	}
 	a.releaseConnection()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"mailproof/system/platform/failpoint"
+	"mailproof/system/provider"
 )
 
 const (
@@ -23,37 +24,9 @@ const (
 	oneDomainFailsAfter = 5 * time.Second
 )
 
-// Result is what a dial or an attempt says about its provider.
-type Result int
-
-const (
-	Nothing   Result = iota
-	Accepted         // 250
-	Permanent        // a permanent rejection of the recipient or the content
-	Deferred         // a temporary error about the email
-	Throttled        // the account, or the recipient's domain, is rate-limited
-	Rejected         // the sender is rejected, and that may depend on the recipient
-	Silent           // no reply in time, after the recipient was named and before the final dot
-	Lost             // no reply to the final dot
-
-	// These results concern every email, because they come before a recipient is named.
-	Crowded       // the server says that it has too many connections
-	NoConnection  // no greeting: an outage, or a limit of connections
-	Unavailable   // a temporary error or no reply after the greeting
-	LoginRejected // the account is rejected
-)
-
-func (r Result) concernsEverybody() bool { return r >= Crowded }
-
-// isRefusal reports a reply about the rate or the account.
-func (r Result) isRefusal() bool { return r.isLimit() || r == Rejected || r == LoginRejected }
-
-// isLimit reports a limit of the rate or of the connections, which a healthy but busy provider also states.
-func (r Result) isLimit() bool { return r == Throttled || r == Crowded }
-
 // failure is one failed dial or attempt.
 type failure struct {
-	result Result
+	result provider.Result
 	cause  error
 	began  time.Duration
 	// isIndependent is true if nothing else explains the failure: the recipient has not failed before, its domain's
@@ -96,7 +69,7 @@ func (b *breaker) fail(now time.Duration, f failure, source string) {
 	if b.hasSucceededSince(f.began) {
 		return
 	}
-	if b.result == Nothing {
+	if !b.result.ConcernsProvider() {
 		b.since = now
 	}
 	if f.isIndependent {
@@ -110,16 +83,16 @@ func (b *breaker) fail(now time.Duration, f failure, source string) {
 	// Old dials that time out must not delay the next probe, and nor must old deferrals that a slow backup confirms.
 	b.probedAt = max(b.probedAt, f.began)
 	mayBeOld := f.ofDial || f.countsLate
-	if !mayBeOld || f.result == LoginRejected {
+	if !mayBeOld || f.result == provider.LoginRejected {
 		b.probedAt = now
 	}
 	isNew := source != "" && !slices.Contains(b.sources, source)
-	if len(b.sources) < failuresToTrip && (isNew || f.result.concernsEverybody()) {
+	if len(b.sources) < failuresToTrip && (isNew || f.result.ConcernsEverybody()) {
 		b.sources = append(b.sources, source)
 	}
-	isBrief := f.result.isLimit() && now < b.since+throttlesTripAfter
+	isBrief := f.result.IsLimit() && now < b.since+throttlesTripAfter
 	isProven := len(b.sources) >= failuresToTrip && !isBrief
-	if !b.tripped && (isProven || f.result == LoginRejected) {
+	if !b.tripped && (isProven || f.result == provider.LoginRejected) {
 		b.tripped = true
 		b.trippedAt = now
 	}
@@ -170,7 +143,7 @@ func (h *health) isTrippedFor(e *Entry) bool { return h.breaker.tripped || h.isT
 // failures and all in one domain, because a company may send email only to its own domain.
 func (h *health) hasFailed() bool {
 	b := &h.breaker
-	if b.result.isLimit() { // another process may be using the limit
+	if b.result.IsLimit() { // another process may be using the limit
 		return (b.tripped || b.independentFailures >= failuresToTrip) && b.failedAt >= b.since+failpoint.Value("scheduler.throttles-fail-after", throttlesFailAfter)
 	}
 	return b.tripped || (b.independentFailures >= failuresToTrip && h.s.reachedOrSetTimer(b.suspectedAt+oneDomainFailsAfter))
@@ -184,7 +157,7 @@ func (h *health) fail(e *Entry, f failure) {
 		source = e.Domain
 	}
 	h.breaker.fail(h.s.now, f, source)
-	if !f.result.concernsEverybody() {
+	if !f.result.ConcernsEverybody() {
 		h.domainBreaker(e.Domain).fail(h.s.now, f, e.Recipient)
 	}
 }
@@ -195,8 +168,8 @@ func (h *health) failDial(f failure) { h.breaker.fail(h.s.now, f, "") }
 // isOutageEndedBy reports that a new connection has passed the stage at which the provider last failed.
 func (h *health) isOutageEndedBy(c *Connection) bool {
 	last := h.breaker.result
-	hasPassedLogin := c.purpose == forProbe && last.concernsEverybody()
-	return last == NoConnection || hasPassedLogin
+	hasPassedLogin := c.purpose == forProbe && last.ConcernsEverybody()
+	return last == provider.NoConnection || hasPassedLogin
 }
 
 // endOutage closes the provider's breaker, because of a new connection.
@@ -217,7 +190,7 @@ func (h *health) succeed(a *attempt) {
 		}
 	}
 	for _, b := range h.breakersOf(a.entry) {
-		if b.result != LoginRejected || a.isProbe { // a session that is logged in already proves nothing
+		if b.result != provider.LoginRejected || a.isProbe { // a session that is logged in already proves nothing
 			*b = breaker{succeededAt: h.s.now, provenAt: max(b.provenAt, a.began)}
 		}
 	}
@@ -225,7 +198,7 @@ func (h *health) succeed(a *attempt) {
 	if !a.slow {
 		h.quickAt = h.s.now
 	}
-	if a.reply.Result == Accepted {
+	if a.reply.Result == provider.Accepted {
 		h.countAccepted(a)
 	}
 	delete(h.recipients, a.entry.Recipient)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 // An upstream, which is one lane at one provider, dials while its entries (the waiting emails) lack connections. A dial
@@ -221,7 +223,7 @@ func (u *Upstream) handleLateDial(c *Connection) {
 // handleSilentDial assumes an outage, unless a process has had a connection since the dial began.
 func (u *Upstream) handleSilentDial(c *Connection) {
 	c.dial.becomeSilent()
-	f := failure{result: NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}
+	f := failure{result: provider.NoConnection, cause: errNoGreeting, began: c.dialledAt, ofDial: true}
 	u.noteFailedDial(f)
 	if u.Provider.lastOpenAt < c.dialledAt {
 		u.health.failDial(f)
@@ -254,7 +256,7 @@ func (u *Upstream) noteConnected(c *Connection) {
 }
 
 // DialFailed reports that a [Dial] has failed.
-func (c *Connection) DialFailed(result Result, cause error) {
+func (c *Connection) DialFailed(result provider.Result, cause error) {
 	c.Upstream.handleFailedDial(c, failure{result: result, cause: cause, began: c.dialledAt, ofDial: true})
 }
 
@@ -264,10 +266,10 @@ func (u *Upstream) handleFailedDial(c *Connection, f failure) {
 	u.dials = remove(u.dials, c)
 	u.noteFailedDial(f)
 	cause := notCrowded
-	if f.result == NoConnection || f.result == Crowded {
+	if f.result == provider.NoConnection || f.result == provider.Crowded {
 		cause = maybeCrowded
 	}
-	u.failsLogins = cause == notCrowded && !f.result.isLimit()
+	u.failsLogins = cause == notCrowded && !f.result.IsLimit()
 	if !c.dial.isLate() { // a late dial has imposed the limit already
 		u.limit.impose(u.s.now, u.open, cause)
 	}

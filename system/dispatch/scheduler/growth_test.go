@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/provider"
 )
 
 // sendRound grants all permits together after a wait. The server then replies at once, and the database takes 20 ms.
@@ -14,7 +16,7 @@ func (w *world) sendRound(permitWait time.Duration) (atOnce int) {
 	w.sleep(permitWait)
 	for len(w.dials)+len(w.asks) > 0 {
 		if len(w.dials) > 0 {
-			w.endDial(w.dials[0], Accepted)
+			w.endDial(w.dials[0], provider.Accepted)
 		} else {
 			w.grant(0)
 		}
@@ -24,7 +26,7 @@ func (w *world) sendRound(permitWait time.Duration) (atOnce int) {
 		facts := t.Facts
 		facts.Age = w.now - t.offeredAt
 		w.claim(t, facts)
-		w.reply(t, Accepted)
+		w.reply(t, provider.Accepted)
 	}
 	w.sleep(20 * ms)
 	for _, t := range assignments {
@@ -70,7 +72,7 @@ func TestALastingBacklogOfTicketsGrowsTheLaneAtAFastServer(t *testing.T) {
 func (w *world) sendFor(d, claimTime, serverTime time.Duration) (peak int) {
 	for until := w.now + d; w.now < until; w.sleep(ms) {
 		for len(w.dials) > 0 {
-			w.endDial(w.dials[0], Accepted)
+			w.endDial(w.dials[0], provider.Accepted)
 		}
 		for len(w.asks) > 0 {
 			w.grant(0)
@@ -83,7 +85,7 @@ func (w *world) sendFor(d, claimTime, serverTime time.Duration) (peak int) {
 				w.claim(t, facts)
 			case t.claimed && !t.awaitsTurn() && w.now >= t.attempt.claimedAt+serverTime:
 				t.hasReplied = true
-				w.step(func() { t.Replied(Reply{Result: Accepted, ServerTime: serverTime}) })
+				w.step(func() { t.Replied(Reply{Result: provider.Accepted, ServerTime: serverTime}) })
 				w.endAssignment(t)
 			}
 		}

@@ -45,7 +45,7 @@ func (l *Lane) postponeOverflow() {
 	}
 	for _, u := range l.upstreams {
 		b := &u.health.breaker
-		isDown := b.tripped && b.result.concernsEverybody()
+		isDown := b.tripped && b.result.ConcernsEverybody()
 		// A campaign is too large to go round the retry queues.
 		waitsWhole := l.Campaigns && b.independentFailures >= failuresToTrip
 		if l.entries-l.postponing <= l.Window || len(l.waiting) <= l.Keep || !u.listed || isDown || waitsWhole {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 const (
@@ -15,13 +17,13 @@ const (
 
 // pause returns the time between two probes of a breaker, from the last result and from how long the failures have
 // lasted.
-func pause(last Result, lasted time.Duration) time.Duration {
+func pause(last provider.Result, lasted time.Duration) time.Duration {
 	switch last {
-	case LoginRejected: // repeated logins can lock an account
+	case provider.LoginRejected: // repeated logins can lock an account
 		return min(max(lasted, time.Second), 30*time.Second)
-	case Lost: // the probe may be lost too, or hang for minutes
+	case provider.Lost: // the probe may be lost too, or hang for minutes
 		return min(max(lasted/4, 2*time.Second), 30*time.Second)
-	case Throttled: // the budget measures how long the throttles last
+	case provider.Throttled: // the budget measures how long the throttles last
 		return min(max(lasted/4, time.Second/2), 2*time.Second)
 	}
 	return min(max(lasted/4, time.Second/2), maxShortPause)
@@ -30,14 +32,14 @@ func pause(last Result, lasted time.Duration) time.Duration {
 // probeAt returns when a lane's next probe is due.
 func (b *breaker) probeAt(l *Lane) time.Duration {
 	last := b.result
-	if last == Rejected && l.Campaigns { // rejected campaigns harm the sender's reputation
-		last = LoginRejected
+	if last == provider.Rejected && l.Campaigns { // rejected campaigns harm the sender's reputation
+		last = provider.LoginRejected
 	}
 	return b.probedAt + min(pause(last, b.probedAt-b.since), cmp.Or(l.MaxPause, Never))
 }
 
 func (h *health) needsLoginProbe() bool {
-	return h.breaker.result.concernsEverybody() && h.upstreams[0].Lane.LoginProbes
+	return h.breaker.result.ConcernsEverybody() && h.upstreams[0].Lane.LoginProbes
 }
 
 // planProbes chooses a probe for each tripped breaker whose pause is over.
@@ -96,7 +98,7 @@ func (c *Connection) endPauseAtLimit() {
 	othersAreConnected := u.Provider.open()+u.Provider.peers.Open > 0
 	hasLoggedIn := slices.ContainsFunc(u.Provider.upstreams, func(other *Upstream) bool { return other.connectedAt > b.failedAt })
 	probesTrippedBreaker := c.purpose == forProbe && b.tripped && u.health.needsLoginProbe()
-	loginMayWork := b.result != LoginRejected || hasLoggedIn
+	loginMayWork := b.result != provider.LoginRejected || hasLoggedIn
 	if probesTrippedBreaker && othersAreConnected && loginMayWork {
 		b.forgetFailures()
 	}
@@ -135,7 +137,7 @@ func (h *health) chooseProbes() (chosen []emailProbe) {
 // long as another provider has capacity for the entry.
 func (u *Upstream) mayProbe(e *Entry, b *breaker) bool {
 	other := e.otherHealthyUpstream(u)
-	mayHang := b.result == Lost || b.result == Silent
+	mayHang := b.result == provider.Lost || b.result == provider.Silent
 	switch {
 	case e.isSparedProbes(u), !u.s.reachedOrSetTimer(b.probeAt(u.Lane)):
 		return false
@@ -145,14 +147,14 @@ func (u *Upstream) mayProbe(e *Entry, b *breaker) bool {
 		return true
 	}
 	hangsStill := slices.ContainsFunc(u.health.upstreams, func(u *Upstream) bool { return u.load.stuck > 0 })
-	return !hangsStill && u.health.recipients[e.Recipient].failedAt == 0 && u.s.reachedOrSetTimer(b.probedAt+pause(Lost, b.probedAt-b.since))
+	return !hangsStill && u.health.recipients[e.Recipient].failedAt == 0 && u.s.reachedOrSetTimer(b.probedAt+pause(provider.Lost, b.probedAt-b.since))
 }
 
 // releaseNextProbe ends the wait that [Entry.Claimed] has begun at a breaker, if this probe has neither closed that
 // breaker nor failed at it. A probe that found the provider down has risked no email, so it starts no pause: the
 // provider's breaker sets the pace.
 func (a *attempt) releaseNextProbe() {
-	foundOutage := a.reply != nil && a.reply.Result.concernsEverybody() && !a.reply.Result.isLimit()
+	foundOutage := a.reply != nil && a.reply.Result.ConcernsEverybody() && !a.reply.Result.IsLimit()
 	for _, b := range a.upstream.health.trippedBreakers(a.entry) {
 		if !a.isProbe || b.probedAt != a.claimedAt+maxSilence {
 			continue

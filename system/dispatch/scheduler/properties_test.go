@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"mailproof/system/provider"
 )
 
 // TestAnyOrderOfEvents replays exactly with the seed that a failure prints.
@@ -43,8 +45,8 @@ func TestAnyOrderOfEvents(t *testing.T) {
 }
 
 var (
-	dialResults  = []Result{Accepted, Accepted, Accepted, NoConnection, Crowded, Unavailable, LoginRejected, Throttled}
-	emailResults = []Result{Accepted, Permanent, Deferred, Throttled, Rejected, Silent, Lost, Crowded, Unavailable, LoginRejected, Nothing}
+	dialResults  = []provider.Result{provider.Accepted, provider.Accepted, provider.Accepted, provider.NoConnection, provider.Crowded, provider.Unavailable, provider.TLSRejected, provider.LoginRejected, provider.Throttled}
+	emailResults = []provider.Result{provider.Accepted, provider.Permanent, provider.Deferred, provider.Throttled, provider.Rejected, provider.Silent, provider.Lost, provider.Crowded, provider.Unavailable, provider.TLSRejected, provider.LoginRejected, provider.NoSession}
 )
 
 // happen draws one of the events that are possible now.

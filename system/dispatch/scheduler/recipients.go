@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"mailproof/system/platform/failpoint"
+	"mailproof/system/provider"
 )
 
 const (
@@ -61,6 +62,6 @@ func (h *health) countAccepted(a *attempt) {
 
 // isToBlame reports that a refusal costs an attempt. One strike is enough for a rejection that lets no email pass.
 func (r history) isToBlame(reply *Reply) bool {
-	isSingledOut := reply.Result == Rejected && r.strikes > 0 && !reply.MayPassSome
+	isSingledOut := reply.Result == provider.Rejected && r.strikes > 0 && !reply.MayPassSome
 	return isSingledOut || (r.struck && r.strikes >= strikesToBlame)
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 const (
@@ -19,7 +21,7 @@ const (
 
 // Reply is how the dialogue with a provider has ended.
 type Reply struct {
-	Result         Result
+	Result         provider.Result
 	Cause          error
 	ServerTime     time.Duration
 	Refused        bool          // the provider certainly does not have the email, which may be retried
@@ -62,15 +64,15 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 		e.lane.probedAt = u.s.now
 	}
 	past := u.health.recipients[e.Recipient]
-	if a.connection != nil && !reply.Result.concernsEverybody() && reply.Result != Nothing {
+	if a.connection != nil && !reply.Result.ConcernsEverybody() && reply.Result.ConcernsProvider() {
 		a.connection.confirm()
 	}
-	if reply.Result == Accepted || reply.Result == Permanent || reply.Result == Deferred {
+	if reply.Result == provider.Accepted || reply.Result == provider.Permanent || reply.Result == provider.Deferred {
 		u.reach = reach{}
 	}
 	switch {
-	case reply.Result == Nothing, a.connection == nil, a.overdue && reply.Result == Lost: // the last two cases were counted already
-	case reply.Result == Accepted, reply.Result == Permanent:
+	case !reply.Result.ConcernsProvider(), a.connection == nil, a.overdue && reply.Result == provider.Lost: // the last two cases were counted already
+	case reply.Result == provider.Accepted, reply.Result == provider.Permanent:
 		u.weighSuccess(a)
 	default:
 		record.Blamed = u.weighFailure(a)
@@ -95,11 +97,11 @@ func (e *Entry) Replied(reply Reply) (record Record) {
 // it.
 func (u *Upstream) weighSuccess(a *attempt) {
 	u.health.succeed(a)
-	if a.reply.Result == Accepted {
+	if a.reply.Result == provider.Accepted {
 		u.Lane.sentAt = max(u.Lane.sentAt, a.began)
 	}
 	for _, other := range u.Lane.upstreams {
-		if f := a.entry.refusalStates[other.index].deferral; f != nil && other != u && a.reply.Result == Accepted {
+		if f := a.entry.refusalStates[other.index].deferral; f != nil && other != u && a.reply.Result == provider.Accepted {
 			other.health.fail(a.entry, *f)
 		}
 	}
@@ -110,19 +112,19 @@ func (u *Upstream) weighFailure(a *attempt) (blamed bool) {
 	first := cmp.Or(e.firstUpstream(), u)
 	firstRefuses := e.refusalStates[first.index].refusals > 0 || first.health.isTrippedForDomain(e)
 	bothRefuse := first != u && !first.health.hasFailed() && firstRefuses
-	isIndependent := u.health.remember(e, a.reply.Result.isRefusal())
+	isIndependent := u.health.remember(e, a.reply.Result.IsAboutAccount())
 	f := failure{result: a.reply.Result, cause: a.reply.Cause, began: a.began, isIndependent: isIndependent && !bothRefuse}
 	past := u.health.recipients[e.Recipient]
-	if f.result == LoginRejected && past.struck { // the rejection does not concern every email after all
-		f.result = Rejected
+	if f.result == provider.LoginRejected && past.struck { // the rejection does not concern every email after all
+		f.result = provider.Rejected
 	}
 	switch {
 	case past.isToBlame(a.reply):
 		a.reply.Costs = true
 		return true
-	case f.result == Deferred:
+	case f.result == provider.Deferred:
 		u.weighDeferral(e, f)
-	case f.result == Crowded && u.Provider.open()+u.Provider.peers.Open > 1: // a limit of connections, stated late
+	case f.result == provider.Crowded && u.Provider.open()+u.Provider.peers.Open > 1: // a limit of connections, stated late
 		u.limit.impose(u.s.now, u.open-1, maybeCrowded)
 		a.connection.session.end()
 	default:
@@ -134,7 +136,7 @@ func (u *Upstream) weighFailure(a *attempt) (blamed bool) {
 func (u *Upstream) weighDeferral(e *Entry, f failure) {
 	for _, b := range u.health.breakersOf(e) {
 		// The provider does handle emails. But a session that is logged in already proves nothing about logins.
-		if b.result != Deferred && (b.result != LoginRejected || e.attempt.isProbe) {
+		if b.result != provider.Deferred && (b.result != provider.LoginRejected || e.attempt.isProbe) {
 			b.forgetFailures()
 		}
 	}
@@ -176,13 +178,13 @@ func (a *attempt) isFree() bool { return !a.reply.Costs && !a.aborted }
 
 // foundProviderBusy reports a refusal that only asks to try again later, such as a throttle.
 func (a *attempt) foundProviderBusy() bool {
-	return a.isFree() && (a.reply.Result.isLimit() || a.reply.Result == Nothing)
+	return a.isFree() && (a.reply.Result.IsLimit() || !a.reply.Result.ConcernsProvider())
 }
 
 // backoff is the wait before an entry tries the same provider again. The wait is short if the email was not the cause.
 func (a *attempt) backoff(refusals int) time.Duration {
 	retryDelay := a.entry.lane.RetryDelay
-	foundOutage := a.isFree() && a.reply.Result.concernsEverybody()
+	foundOutage := a.isFree() && a.reply.Result.ConcernsEverybody()
 	if !a.foundProviderBusy() && !foundOutage {
 		return retryDelay
 	}
@@ -223,7 +225,7 @@ func (e *Entry) decideRefusal(record *Record) {
 // not lose an attempt because a backup was down a while ago.
 func (e *Entry) mayPassSoon(u *Upstream) bool {
 	return !e.wasJustRefused(u) && !slices.ContainsFunc(u.health.trippedBreakers(e), func(b *breaker) bool {
-		return u.s.now < b.failedAt+pause(b.result, b.failedAt-b.since) && b.result != Lost
+		return u.s.now < b.failedAt+pause(b.result, b.failedAt-b.since) && b.result != provider.Lost
 	})
 }
 

@@ -8,15 +8,17 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/provider"
 )
 
 // failing lets some providers give one result to the recipients that begin with "bad".
-func failing(result Result, at ...string) providers {
-	return func(provider, recipient string) Result {
-		if strings.HasPrefix(recipient, "bad") && strings.Contains(strings.Join(at, " "), provider) {
+func failing(result provider.Result, at ...string) providers {
+	return func(name, recipient string) provider.Result {
+		if strings.HasPrefix(recipient, "bad") && strings.Contains(strings.Join(at, " "), name) {
 			return result
 		}
-		return Accepted
+		return provider.Accepted
 	}
 }
 
@@ -25,7 +27,7 @@ func TestWithoutABackupADeferralTripsNoBreakerAndMovesNobody(t *testing.T) {
 	l := w.addLane(laneConfig(primary))
 	w.offerMany(l, "bad#@#.test", 20)
 	w.offerMany(l, "bad#@one.test", 20)
-	w.run(sec, failing(Deferred, primary))
+	w.run(sec, failing(provider.Deferred, primary))
 	require.Len(t, w.log, 40)
 	require.Equal(t, 40, w.lostAttempts())
 	require.False(t, w.failed[primary])
@@ -36,7 +38,7 @@ func TestWhatBothProvidersDeferSaysNothingAboutEither(t *testing.T) {
 		w := newWorld(t)
 		l := w.addLane(laneConfig(primary, backup))
 		w.offerMany(l, typos, 10)
-		w.run(time.Minute, failing(Deferred, primary, backup))
+		w.run(time.Minute, failing(provider.Deferred, primary, backup))
 		require.Equal(t, 10, w.lostAttempts(), "one for each, although both were asked")
 		require.Len(t, w.log, 20)
 		require.Empty(t, w.failed)
@@ -55,7 +57,7 @@ func TestDeferralsThatTheBackupAcceptsFailThePrimaryUntilItAcceptsOrTheFailuresE
 		w := newWorld(t)
 		l := w.addLane(laneConfig(primary, backup))
 		w.offerMany(l, "bad@#.test", 20)
-		w.run(10*sec, failing(Deferred, primary))
+		w.run(10*sec, failing(provider.Deferred, primary))
 		require.Equal(t, 20, w.acceptedBy(backup))
 		require.Zero(t, w.lostAttempts())
 		require.True(t, w.failed[primary])
@@ -68,7 +70,7 @@ func TestAnOutageCostsNoAttemptAndKeepsNoEntryForTenMinutes(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
 	w.offerMany(l, "c#@example.test", 30)
-	down := func(string, string) Result { return NoConnection }
+	down := func(string, string) provider.Result { return provider.NoConnection }
 	w.run(8*time.Minute, down)
 	require.True(t, w.paused[l])
 	require.Len(t, w.entries, 30)
@@ -81,11 +83,11 @@ func TestAnOutageCostsNoAttemptAndKeepsNoEntryForTenMinutes(t *testing.T) {
 }
 
 func TestOnlyARejectedLoginIsProbedRarely(t *testing.T) {
-	for result, most := range map[Result]int{LoginRejected: 10, Unavailable: 60} {
+	for result, most := range map[provider.Result]int{provider.LoginRejected: 10, provider.Unavailable: 60} {
 		w := newWorld(t)
 		w.offerMany(w.addLane(laneConfig(primary)), "c#@example.test", 1)
 		logins := 0
-		w.run(2*time.Minute, func(string, string) Result {
+		w.run(2*time.Minute, func(string, string) provider.Result {
 			logins++
 			return result
 		})
@@ -96,11 +98,11 @@ func TestOnlyARejectedLoginIsProbedRarely(t *testing.T) {
 func TestAHangingDialHoldsNoEmail(t *testing.T) {
 	w := newWorld(t)
 	w.offerMany(w.addLane(laneConfig(primary, backup)), "c#@example.test", 5)
-	silent := func(provider, _ string) Result {
-		if provider == primary {
-			return Nothing
+	silent := func(name, _ string) provider.Result {
+		if name == primary {
+			return provider.NoSession
 		}
-		return Accepted
+		return provider.Accepted
 	}
 	w.run(stallTimeout-10*ms, silent)
 	require.Empty(t, w.assignments)
@@ -110,7 +112,7 @@ func TestAHangingDialHoldsNoEmail(t *testing.T) {
 }
 
 func TestATroubledDomainHoldsUpNoOther(t *testing.T) {
-	for _, result := range []Result{Throttled, Rejected, Silent, Lost, Nothing} {
+	for _, result := range []provider.Result{provider.Throttled, provider.Rejected, provider.Silent, provider.Lost, provider.NoSession} {
 		w := newWorld(t)
 		l := w.addLane(laneConfig(primary))
 		w.offerMany(l, "bad#@one.test", 40)
@@ -126,16 +128,16 @@ func TestATrippedDomainIsProbedWithItsNewestEmail(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
 	w.offerMany(l, "bad#@one.test", 40)
-	w.run(time.Minute, failing(Rejected, primary))
+	w.run(time.Minute, failing(provider.Rejected, primary))
 	w.offerMany(l, "good@one.test", 1)
-	w.run(maxShortPause+100*ms, failing(Rejected, primary))
+	w.run(maxShortPause+100*ms, failing(provider.Rejected, primary))
 	require.Equal(t, 1, w.acceptedBy(primary))
 }
 
 func TestABriefTroublePostponesNothing(t *testing.T) {
 	w := newWorld(t)
 	w.offerMany(w.addLane(laneConfig(primary)), "bad#@one.test", 40)
-	w.run(2*sec, failing(Throttled, primary))
+	w.run(2*sec, failing(provider.Throttled, primary))
 	w.run(4*sec, allWork)
 	require.Equal(t, 40, w.acceptedBy(primary))
 	require.Zero(t, w.postponed())
@@ -143,14 +145,14 @@ func TestABriefTroublePostponesNothing(t *testing.T) {
 
 func TestOnlyAnEmailThatIsRefusedWhileOthersPassLosesAttempts(t *testing.T) {
 	for name, c := range map[string]struct {
-		result     Result
+		result     provider.Result
 		othersPass bool
 		refusals   int // until it costs an attempt; 0: it never does
 	}{
-		"throttled while others pass": {Throttled, true, strikesToBlame + 1},
-		"rejected while others pass":  {Rejected, true, 2},
-		"throttled while none passes": {Throttled, false, 0},
-		"rejected while none passes":  {Rejected, false, 0},
+		"throttled while others pass": {provider.Throttled, true, strikesToBlame + 1},
+		"rejected while others pass":  {provider.Rejected, true, 2},
+		"throttled while none passes": {provider.Throttled, false, 0},
+		"rejected while none passes":  {provider.Rejected, false, 0},
 	} {
 		w := newWorld(t)
 		l := w.addLane(laneConfig(primary))
@@ -173,7 +175,7 @@ func TestOnlyAnEmailThatIsRefusedWhileOthersPassLosesAttempts(t *testing.T) {
 }
 
 func TestACampaignThatPassesCountsAgainstARefusedTicketButNotTheReverse(t *testing.T) {
-	for _, refusal := range []Result{Throttled, Rejected} {
+	for _, refusal := range []provider.Result{provider.Throttled, provider.Rejected} {
 		for _, campaignIsRefused := range []bool{false, true} {
 			w := newWorld(t)
 			refused := laneConfig(primary)
@@ -201,11 +203,11 @@ func TestACampaignsFailuresDoNotHoldTickets(t *testing.T) {
 	campaigns.Campaigns = true
 	offers, tickets := w.addLane(campaigns), w.addLane(laneConfig(primary))
 	w.offerMany(offers, "bad@#.test", 40)
-	w.run(time.Minute, failing(Rejected, primary))
+	w.run(time.Minute, failing(provider.Rejected, primary))
 	require.True(t, w.paused[offers])
 	require.Less(t, len(w.log), 12, "it is probed rarely, and not postponed")
 	w.offerMany(tickets, "good@example.test", 1)
-	w.run(100*ms, failing(Rejected, primary))
+	w.run(100*ms, failing(provider.Rejected, primary))
 	require.Equal(t, 1, w.acceptedBy(primary))
 }
 
@@ -230,7 +232,7 @@ func TestAMessageThatIsOfferedAgainKeepsItsTimeLimit(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
 	w.step(func() { w.entries = append(w.entries, l.Offer(Facts{}, l.MaxWait-time.Minute, nil)) })
-	w.run(time.Minute+tidyEvery, func(string, string) Result { return Nothing })
+	w.run(time.Minute+tidyEvery, func(string, string) provider.Result { return provider.NoSession })
 	require.Equal(t, 1, w.postponed())
 }
 
@@ -265,7 +267,7 @@ func TestOnlyWhatExceedsTheWindowIsPostponed(t *testing.T) {
 		cfg.Window = 30
 		l := w.addLane(cfg)
 		w.offerMany(l, "bad#@one.test", offered)
-		w.run(8*sec, failing(Throttled, primary))
+		w.run(8*sec, failing(provider.Throttled, primary))
 		require.InDelta(t, postponed, w.postponed(), float64(postponed/4))
 	}
 }
@@ -275,9 +277,9 @@ func TestAnEntryOfATrippedDomainDoesNotLookLostToTheSweeper(t *testing.T) {
 	l := w.addLane(laneConfig(primary))
 	l.Keep = 100
 	w.offerMany(l, "bad#@one.test", 60)
-	w.run(time.Minute-sec, failing(Rejected, primary))
+	w.run(time.Minute-sec, failing(provider.Rejected, primary))
 	require.Zero(t, w.postponed())
-	w.run(2*sec, failing(Rejected, primary))
+	w.run(2*sec, failing(provider.Rejected, primary))
 	require.Empty(t, w.entries)
 }
 
@@ -288,7 +290,7 @@ func TestAClaimIsGivenBackOnlyAfterThreeRecipientsOfItsDomainHaveFailed(t *testi
 		w.offer(l, Facts{}) // a chunk names no recipient
 		for len(w.assignments) == 0 {
 			if len(w.dials) > 0 {
-				w.endDial(w.dials[0], Accepted)
+				w.endDial(w.dials[0], provider.Accepted)
 			}
 			w.grant(0)
 		}
@@ -297,7 +299,7 @@ func TestAClaimIsGivenBackOnlyAfterThreeRecipientsOfItsDomainHaveFailed(t *testi
 		w.claim(assignment, Facts{Recipient: fmt.Sprint(i, "@one.test"), Domain: "one.test"})
 		require.Equal(t, i == 3, assignment.record != nil, "email %d", i)
 		if assignment.record == nil {
-			w.reply(assignment, Rejected)
+			w.reply(assignment, provider.Rejected)
 		}
 		w.endAssignment(assignment)
 	}
@@ -309,21 +311,21 @@ func TestALaneAtItsLimitTriesOneMoreConnectionAtATime(t *testing.T) {
 	cfg := laneConfig(primary)
 	cfg.MinSize = cfg.MaxSize
 	w.offerMany(w.addLane(cfg), "c#@#.test", 40)
-	w.run(20*ms, func(_, recipient string) Result {
+	w.run(20*ms, func(_, recipient string) provider.Result {
 		if recipient == "" {
-			return Accepted
+			return provider.Accepted
 		}
-		return Nothing
+		return provider.NoSession
 	})
 	for _, assignment := range slices.Clone(w.assignments[3:]) {
-		w.reply(assignment, Crowded)
+		w.reply(assignment, provider.Crowded)
 		w.endAssignment(assignment)
 	}
-	w.run(500*ms, func(_, recipient string) Result {
+	w.run(500*ms, func(_, recipient string) provider.Result {
 		if recipient == "" {
-			return Accepted
+			return provider.Accepted
 		}
-		return Nothing
+		return provider.NoSession
 	})
 	require.Len(t, w.open, 4)
 }
@@ -332,14 +334,14 @@ func TestASessionFromBeforeARejectedLoginDoesNotEndThePause(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
 	w.offerMany(l, "slow@example.test", 1)
-	w.run(100*ms, func(_, recipient string) Result {
+	w.run(100*ms, func(_, recipient string) provider.Result {
 		if recipient == "" {
-			return Accepted
+			return provider.Accepted
 		}
-		return Nothing
+		return provider.NoSession
 	})
 	w.offerMany(l, "c#@example.test", 1)
-	w.endDial(w.dials[0], LoginRejected)
+	w.endDial(w.dials[0], provider.LoginRejected)
 	w.run(100*ms, allWork)
 	require.Equal(t, 1, w.acceptedBy(primary))
 	require.True(t, w.paused[l])
@@ -348,7 +350,7 @@ func TestASessionFromBeforeARejectedLoginDoesNotEndThePause(t *testing.T) {
 }
 
 func TestOneDomainThatBothProvidersRefuseFailsNeither(t *testing.T) {
-	for _, result := range []Result{Throttled, Rejected} {
+	for _, result := range []provider.Result{provider.Throttled, provider.Rejected} {
 		w := newWorld(t)
 		l := w.addLane(laneConfig(primary, backup))
 		for i := range 40 {
@@ -365,9 +367,9 @@ func TestALaneWithAWorkingConnectionTakesAnotherOnesOnlyAfterASecond(t *testing.
 	w := newWorld(t)
 	tickets := w.addLane(laneConfig(primary))
 	w.offerMany(tickets, "c#@example.test", 2)
-	w.endDial(w.dials[0], Accepted)
+	w.endDial(w.dials[0], provider.Accepted)
 	w.grant(0)
-	w.endDial(w.dials[0], Crowded)
+	w.endDial(w.dials[0], provider.Crowded)
 	require.Zero(t, w.s.Provider(primary).need(nil))
 	w.sleep(lateAfter)
 	require.Equal(t, needs[Ticket]+1, w.s.Provider(primary).need(nil))
@@ -394,7 +396,7 @@ func TestAProcessYieldsConnectionsOnlyWhileThatHelps(t *testing.T) {
 }
 
 func TestThrottlesAndFailuresOfADomainCutNoLaneOff(t *testing.T) {
-	for recipients, result := range map[string]Result{"bad@#.test": Throttled, "bad#@one.test": Rejected, "bad#@#.test": Deferred} {
+	for recipients, result := range map[string]provider.Result{"bad@#.test": provider.Throttled, "bad#@one.test": provider.Rejected, "bad#@#.test": provider.Deferred} {
 		w := newWorld(t)
 		l := w.addLane(laneConfig(primary))
 		w.offerMany(l, recipients, 20)
@@ -409,7 +411,7 @@ func TestAWithdrawnLaneWithoutLoginsProbesWithOneEmail(t *testing.T) {
 	cfg := laneConfig(primary)
 	cfg.LoginProbes = false
 	l := w.addLane(cfg)
-	wrongKey := failing(LoginRejected, primary)
+	wrongKey := failing(provider.LoginRejected, primary)
 	w.offerMany(l, "bad#@example.test", 10)
 	w.run(5*sec, wrongKey)
 	w.step(func() { l.SetWithdrawn(true) })
@@ -434,7 +436,7 @@ func TestARejectedSenderIsNotBlamedOnAProcessBecauseOthersAreConnected(t *testin
 		l := w.addLane(laneConfig(primary))
 		w.step(func() { w.s.Provider(primary).PeersChanged(peers) })
 		w.offerMany(l, "bad@#.test", 20)
-		w.run(5*sec, failing(Rejected, primary))
+		w.run(5*sec, failing(provider.Rejected, primary))
 		require.Equal(t, Reachability{CutOff: true}, l.Reachability())
 	}
 }
@@ -447,13 +449,13 @@ func TestAnOutageThatBeginsWithLostRepliesEndsWithTheNextProbe(t *testing.T) {
 		cfg.LoginProbes = false
 		l := w.addLane(cfg)
 		w.offerMany(l, "bad#@one.test", 3)
-		w.run(100*ms, failing(Lost, primary))
+		w.run(100*ms, failing(provider.Lost, primary))
 		w.offerMany(l, "guest#@one.test", 10)
-		w.run(outage, func(_, recipient string) Result {
+		w.run(outage, func(_, recipient string) provider.Result {
 			if recipient == "" {
-				return Accepted // it connects only with a request
+				return provider.Accepted // it connects only with a request
 			}
-			return NoConnection
+			return provider.NoConnection
 		})
 		w.run(2*sec, allWork)
 		require.Equal(t, 10, w.acceptedBy(primary), "after an outage of %s", outage)
@@ -466,10 +468,10 @@ func TestAProbeThatIsNotGreetedBesideAConnectedPeerEndsThePause(t *testing.T) {
 		w := newWorld(t)
 		l := w.addLane(laneConfig(primary))
 		w.offerMany(l, "c#@#.test", 3)
-		w.run(20*sec, func(string, string) Result { return Unavailable })
+		w.run(20*sec, func(string, string) provider.Result { return provider.Unavailable })
 		require.True(t, w.paused[l])
 		w.step(func() { w.s.Provider(primary).PeersChanged(Peers{Open: peersOpen}) })
-		w.run(maxShortPause+2*lateAfter, func(string, string) Result { return Nothing })
+		w.run(maxShortPause+2*lateAfter, func(string, string) provider.Result { return provider.NoSession })
 		require.Equal(t, staysPaused, w.paused[l], "the peers have %d connections", peersOpen)
 		require.Equal(t, staysPaused, w.s.Provider(primary).need(nil) == 0, "the peers have %d connections", peersOpen)
 	}
@@ -482,26 +484,26 @@ func TestAConnectionIsKeptForASlowGreetingButNotForItsTimeInAQueue(t *testing.T)
 		w.offerMany(l, "a#@#.test", 1)
 		w.sleep(10 * ms) // the fastest dial
 		w.run(sec, allWork)
-		provider := w.s.Provider(primary)
-		w.step(func() { provider.PeersChanged(Peers{Open: 2, Need: 1}) })
+		shared := w.s.Provider(primary)
+		w.step(func() { shared.PeersChanged(Peers{Open: 2, Need: 1}) })
 		require.Empty(t, w.open)
-		w.step(func() { provider.PeersChanged(Peers{Open: 3}) })
+		w.step(func() { shared.PeersChanged(Peers{Open: 3}) })
 
 		w.offerMany(l, "b#@#.test", 1)
 		w.sleep(8 * sec)
-		w.endDial(w.dials[0], Accepted)
-		w.run(100*ms, func(_, recipient string) Result {
+		w.endDial(w.dials[0], provider.Accepted)
+		w.run(100*ms, func(_, recipient string) provider.Result {
 			if recipient == "" {
-				return Nothing
+				return provider.NoSession
 			}
-			return Accepted
+			return provider.Accepted
 		})
 		require.Len(t, w.open, 1)
 		peers := Peers{Open: 3, Need: 1}
 		if wasFreed {
 			peers.Open--
 		}
-		w.step(func() { provider.PeersChanged(peers) })
+		w.step(func() { shared.PeersChanged(peers) })
 		w.sleep(100 * ms)
 		require.Len(t, w.open, wantOpen, "a peer has freed a connection: %v", wasFreed)
 	}
@@ -515,9 +517,11 @@ func TestAFullLinkThatYieldsProbesOnlyAfterAPause(t *testing.T) {
 			u.beginDial(forProbe)
 		}
 	})
-	w.endDial(w.dials[0], Accepted)
+	w.endDial(w.dials[0], provider.Accepted)
 	w.sleep(ms)
-	w.step(func() { u.health.breaker.fail(w.now, failure{result: Unavailable, cause: errFailed, began: w.now}, "") })
+	w.step(func() {
+		u.health.breaker.fail(w.now, failure{result: provider.Unavailable, cause: errFailed, began: w.now}, "")
+	})
 	w.sleep(2 * sec)
 
 	w.step(func() { u.Provider.PeersChanged(Peers{Need: needs[Urgent]}) })
@@ -530,7 +534,7 @@ func TestAFullLinkThatYieldsProbesOnlyAfterAPause(t *testing.T) {
 func TestTheProbesOfAThrottledDomainLeavePermitsToOtherEmails(t *testing.T) {
 	w := newWorld(t)
 	l := w.addLane(laneConfig(primary))
-	throttlesOneDomain := failing(Throttled, primary)
+	throttlesOneDomain := failing(provider.Throttled, primary)
 	w.offerMany(l, "bad#@one.test", 100)
 	w.run(6*sec, throttlesOneDomain)
 	w.offerMany(l, "guest@#.test", 5)
@@ -538,7 +542,7 @@ func TestTheProbesOfAThrottledDomainLeavePermitsToOtherEmails(t *testing.T) {
 	for range 2*5 + 1 {
 		w.sleep(3 * sec)
 		for _, c := range slices.Clone(w.dials) {
-			w.endDial(c, Accepted)
+			w.endDial(c, provider.Accepted)
 		}
 		w.grant(0)
 		for len(w.assignments) > 0 {

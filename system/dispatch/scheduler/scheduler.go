@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 const (
@@ -256,7 +258,7 @@ func (s *Scheduler) tidy() {
 
 func (l *Lane) report() {
 	b := &l.upstreams[0].health.breaker
-	state := LaneChanged{Lane: l, Paused: l.isPaused(), Withdrawn: l.withdrawn, Rejected: b.result == Rejected && b.independentFailures > 1}
+	state := LaneChanged{Lane: l, Paused: l.isPaused(), Withdrawn: l.withdrawn, Rejected: b.result == provider.Rejected && b.independentFailures > 1}
 	for _, u := range l.upstreams {
 		state.Size = max(state.Size, int(u.size))
 	}
@@ -269,7 +271,7 @@ func (l *Lane) report() {
 // isPaused reports that all providers have failed. Throttles only slow a lane down.
 func (l *Lane) isPaused() bool {
 	return !slices.ContainsFunc(l.upstreams, func(u *Upstream) bool {
-		return u.listed && (!u.health.hasFailed() || u.health.breaker.result.isLimit())
+		return u.listed && (!u.health.hasFailed() || u.health.breaker.result.IsLimit())
 	})
 }
 

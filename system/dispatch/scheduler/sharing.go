@@ -3,6 +3,8 @@ package scheduler
 import (
 	"cmp"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 const (
@@ -80,7 +82,7 @@ func (p *Provider) PeersChanged(peers Peers) {
 	p.trial.weighPeers(p.peers, peers)
 	p.peers = peers
 	for _, b := range []*breaker{&p.health.breaker, &p.campaigns.breaker} {
-		if b.result == NoConnection && peers.Open > 0 { // this process had not heard of those connections yet
+		if b.result == provider.NoConnection && peers.Open > 0 { // this process had not heard of those connections yet
 			b.forgetFailures()
 		}
 	}

@@ -8,7 +8,7 @@ const stallTimeout = 5 * time.Second
 // waitsForDBOrPermit reports that an upstream waits for Postgres or for the account's rate limit, and not for the provider.
 // Other lanes and processes may be using all of that rate.
 func (u *Upstream) waitsForDBOrPermit() bool {
-	awaitsOnlyPermit := u.pendingPermits > 0 && len(u.attempts) == 0 && u.health.breaker.result == Nothing
+	awaitsOnlyPermit := u.pendingPermits > 0 && len(u.attempts) == 0 && !u.health.breaker.result.ConcernsProvider()
 	return u.load.inDatabase > 0 || awaitsOnlyPermit
 }
 

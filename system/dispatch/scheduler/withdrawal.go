@@ -3,6 +3,8 @@ package scheduler
 import (
 	"slices"
 	"time"
+
+	"mailproof/system/provider"
 )
 
 const (
@@ -60,10 +62,10 @@ func (l *Lane) Reachability() Reachability {
 	u := l.upstreams[0]
 	peerIsConnected := l.s.now < max(u.Provider.peersConnectedUntil, u.Provider.peersVouchedUntil)
 	// A connection says nothing about a failure that comes only with a recipient.
-	r.PeerIsConnected = peerIsConnected && u.reach.result.concernsEverybody()
+	r.PeerIsConnected = peerIsConnected && u.reach.result.ConcernsEverybody()
 	peerMayWork := l.withdrawn || r.PeerIsConnected
-	mayBeOwnLimit := u.reach.result == NoConnection && slices.ContainsFunc(u.Provider.upstreams, (*Upstream).hasConnection)
-	if u.reach.unreachable && peerMayWork && !mayBeOwnLimit && !u.reach.result.isLimit() {
+	mayBeOwnLimit := u.reach.result == provider.NoConnection && slices.ContainsFunc(u.Provider.upstreams, (*Upstream).hasConnection)
+	if u.reach.unreachable && peerMayWork && !mayBeOwnLimit && !u.reach.result.IsLimit() {
 		r.Fault = u.reach.cause
 		r.FailedAt = u.reach.failedAt
 		r.FailingSince = u.reach.since
@@ -105,7 +107,7 @@ func (u *Upstream) noteFailedDial(f failure) {
 }
 
 func (u *Upstream) countFailedDial(f failure) {
-	if u.hasConnection() || f.result == Throttled || f.began < u.connectedAt {
+	if u.hasConnection() || f.result == provider.Throttled || f.began < u.connectedAt {
 		return
 	}
 	r := &u.reach
@@ -124,7 +126,7 @@ func (u *Upstream) countFailedDial(f failure) {
 // client away only at RCPT.
 func (u *Upstream) watchReach() {
 	b := &u.health.breaker
-	isOfClient := b.result.concernsEverybody() || b.result == Rejected
+	isOfClient := b.result.ConcernsEverybody() || b.result == provider.Rejected
 	if b.tripped && isOfClient && b.failedAt >= b.since+unreachableAfter {
 		u.reach = reach{failure: b.failure, since: b.since, failedAt: b.failedAt, unreachable: true}
 	}
@@ -173,7 +175,7 @@ func (l *Lane) wantsEmail() bool {
 	}
 	return slices.ContainsFunc(l.upstreams, func(u *Upstream) bool {
 		last := max(u.reach.failedAt, l.probedAt)
-		return u.listed && u.needsEmailProbe() && l.s.now >= last+pause(LoginRejected, last-u.reach.since)
+		return u.listed && u.needsEmailProbe() && l.s.now >= last+pause(provider.LoginRejected, last-u.reach.since)
 	})
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"mailproof/system/provider"
 )
 
 const (
@@ -48,7 +50,7 @@ type outcome struct {
 	at        time.Duration
 	recipient string
 	provider  string // "": it was postponed
-	result    Result
+	result    provider.Result
 	costs     bool
 }
 
@@ -155,9 +157,9 @@ func (w *world) grant(i int) {
 }
 
 // endDial connects if the result is Accepted.
-func (w *world) endDial(c *Connection, result Result) {
+func (w *world) endDial(c *Connection, result provider.Result) {
 	w.dials = remove(w.dials, c)
-	if result != Accepted {
+	if result != provider.Accepted {
 		w.step(func() { c.DialFailed(result, errFailed) })
 		return
 	}
@@ -174,10 +176,10 @@ func (w *world) claim(t *assignment, facts Facts) {
 	}
 }
 
-func (w *world) reply(t *assignment, result Result) {
+func (w *world) reply(t *assignment, result provider.Result) {
 	reply := Reply{
 		Result: result, Cause: errFailed, ServerTime: w.now - t.attempt.began,
-		Refused: !slices.Contains([]Result{Accepted, Permanent, Lost}, result), Costs: result == Deferred || (result == Silent && !t.aborted),
+		Refused: !slices.Contains([]provider.Result{provider.Accepted, provider.Permanent, provider.Lost}, result), Costs: result == provider.Deferred || (result == provider.Silent && !t.aborted),
 	}
 	t.hasReplied = true
 	w.step(func() { t.record = new(t.Replied(reply)) })
@@ -207,10 +209,10 @@ func (w *world) sleep(d time.Duration) {
 	}
 }
 
-// providers says what becomes of a dial, whose recipient is "", or of an email. Nothing leaves it without an answer.
-type providers func(provider, recipient string) Result
+// providers says what becomes of a dial, whose recipient is "", or of an email. NoSession leaves it without an answer.
+type providers func(name, recipient string) provider.Result
 
-func allWork(string, string) Result { return Accepted }
+func allWork(string, string) provider.Result { return provider.Accepted }
 
 // run answers everything within 10 ms.
 func (w *world) run(d time.Duration, answer providers) {
@@ -219,7 +221,7 @@ func (w *world) run(d time.Duration, answer providers) {
 			w.grant(0)
 		}
 		for _, c := range slices.Clone(w.dials) {
-			if result := answer(c.Upstream.Provider.Name, ""); result != Nothing && slices.Contains(w.dials, c) {
+			if result := answer(c.Upstream.Provider.Name, ""); result.ConcernsProvider() && slices.Contains(w.dials, c) {
 				w.endDial(c, result)
 			}
 		}
@@ -234,16 +236,16 @@ func (w *world) advance(t *assignment, answer providers) {
 	case t.Upstream == nil, t.record != nil:
 		w.endAssignment(t)
 	case t.Connection == nil:
-		w.reply(t, NoConnection)
+		w.reply(t, provider.NoConnection)
 	case !t.claimed:
 		w.claim(t, t.Facts)
 	case t.awaitsTurn():
 	case t.isRecalled():
 		t.record = &Record{Stays: true}
 	case t.aborted:
-		w.reply(t, Silent)
+		w.reply(t, provider.Silent)
 	default:
-		if result := answer(t.Upstream.Provider.Name, t.Recipient); result != Nothing {
+		if result := answer(t.Upstream.Provider.Name, t.Recipient); result.ConcernsProvider() {
 			w.reply(t, result)
 		}
 	}
@@ -258,8 +260,8 @@ func (w *world) count(matches func(outcome) bool) (n int) {
 	return n
 }
 
-func (w *world) acceptedBy(provider string) int {
-	return w.count(func(o outcome) bool { return o.provider == provider && o.result == Accepted })
+func (w *world) acceptedBy(name string) int {
+	return w.count(func(o outcome) bool { return o.provider == name && o.result == provider.Accepted })
 }
 
 func (w *world) lostAttempts() int { return w.count(func(o outcome) bool { return o.costs }) }

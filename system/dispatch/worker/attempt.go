@@ -46,7 +46,7 @@ func (w *Worker) attempt(ctx context.Context, c *claimed, assignment scheduler.A
 	running := ctx
 	ctx, cancel := outlive(ctx)
 	defer cancel()
-	if res.outcome == postponed {
+	if res.outcome() == postponed {
 		w.cfg.Metrics.Postponed(c.row.Type.Lane())
 	}
 	if res.err != nil && w.cfg.StoreLate && len(row.Rendered) == 0 && c.bytes != nil {
@@ -61,7 +61,7 @@ func (w *Worker) attempt(ctx context.Context, c *claimed, assignment scheduler.A
 		return false, err
 	}
 	w.measure(c.row.Type.Lane(), out, c.held.since)
-	attrs := attrsOf(row, logging.ProviderID, res.providerID, "outcome", res.outcome, "state", string(out.Row.Status))
+	attrs := attrsOf(row, logging.ProviderID, res.providerID, "outcome", res.outcome(), "state", string(out.Row.Status))
 	if out.Row.Provider != "" {
 		attrs = append(attrs, "provider", out.Row.Provider)
 	}
@@ -112,7 +112,7 @@ func (w *Worker) runAssignment(ctx context.Context, c *claimed, assignment sched
 		return w.sendWithinLimits(ctx, c)
 	}
 	res := classify("", assignment.DialError)
-	w.cfg.Metrics.Send(c.row.Type.Lane(), res.outcome, 0)
+	w.cfg.Metrics.Send(c.row.Type.Lane(), res.outcome(), 0)
 	failpoint.At(fpAfterFailure)
 	w.reportReply(c, &res)
 	return res, nil
@@ -148,7 +148,7 @@ func (w *Worker) send(ctx context.Context, c *claimed) (result, error) {
 	if w.keyOver(c.row) {
 		// This attempt has sent nothing. Recording it as a permanent failure leaves the earlier attempts unresolved, so
 		// the row becomes UNKNOWN.
-		return resultOf(invalid, ErrKeyOver), nil
+		return resultOf(provider.Invalid, ErrKeyOver), nil
 	}
 	if c.row.Channel != w.cfg.Type.Channel() {
 		return otherChannel(c.row), nil
@@ -172,16 +172,16 @@ func (w *Worker) send(ctx context.Context, c *claimed) (result, error) {
 // sendRendered sends the email, unless its row forbids the provider.
 func (w *Worker) sendRendered(ctx context.Context, c *claimed) (result, error) {
 	facts := w.factsOfRow(c.row)
-	switch provider, err := w.recordProvider(ctx, c, facts); {
+	switch named, err := w.recordProvider(ctx, c, facts); {
 	case err != nil:
 		return result{}, err
-	case provider == c.provider.Name:
+	case named == c.provider.Name:
 	case c.row.Unresolved <= 1: // the email was cancelled meanwhile, or has expired
 		return w.postponeSpaced(c.row, scheduler.NoCapacity), nil
-	case w.providers[provider] == nil: // the earlier attempt stays unresolved, so the row becomes UNKNOWN
-		return resultOf(invalid, fmt.Errorf("an earlier attempt is unresolved, and this process lacks its provider %q", provider)), nil
+	case w.providers[named] == nil: // the earlier attempt stays unresolved, so the row becomes UNKNOWN
+		return resultOf(provider.Invalid, fmt.Errorf("an earlier attempt is unresolved, and this process lacks its provider %q", named)), nil
 	default:
-		facts.BoundTo = &provider
+		facts.BoundTo = &named
 	}
 	// The watch changes the lease in the background, so the check before the dot reads a copy.
 	lease := c.held
@@ -223,7 +223,7 @@ func (w *Worker) transmit(c *claimed, m provider.Message, lease held) result {
 		res.refusal.HardBounce = refused.IsHardBounce(row.Recipient)
 	}
 	if errors.Is(err, errDotNotConfirmed) { // neither the provider nor the email is at fault
-		res = resultOf(noSession, err)
+		res = resultOf(provider.NoSession, err)
 	}
 	if err != nil && c.watch.sending.Err() != nil {
 		res = interrupted(res, context.Cause(c.watch.sending))
@@ -232,7 +232,7 @@ func (w *Worker) transmit(c *claimed, m provider.Message, lease held) result {
 		res = afterLease(res)
 	}
 	res.took = w.cfg.Now().Sub(began)
-	w.cfg.Metrics.Send(c.row.Type.Lane(), res.outcome, res.took.Seconds())
+	w.cfg.Metrics.Send(c.row.Type.Lane(), res.outcome(), res.took.Seconds())
 	if err == nil {
 		failpoint.At(fpAfterSend)
 	} else {
@@ -248,7 +248,7 @@ func (w *Worker) transmit(c *claimed, m provider.Message, lease held) result {
 // to the tickets' queue; the retry queue brings the message to the row's own lane.
 func otherChannel(row delivery.Row) result {
 	if row.Channel != row.Type.Channel() {
-		return resultOf(invalid, fmt.Errorf("channel %s is not supported", row.Channel))
+		return resultOf(provider.Invalid, fmt.Errorf("channel %s is not supported", row.Channel))
 	}
 	return postpone(errors.New("postponed: its wake-up message was in the queue of another channel"), time.Millisecond)
 }
@@ -275,7 +275,7 @@ func (w *Worker) unrenderable(row delivery.Row, err error) result {
 	}
 	_, isMismatch := errors.AsType[*render.TemplateMismatchError](err)
 	if !isMismatch || left <= 0 {
-		return resultOf(invalid, err)
+		return resultOf(provider.Invalid, err)
 	}
 	res := postpone(fmt.Errorf("postponed: it waits for a process with other templates: %w", err), min(w.spacedWait(row), left))
 	res.refusal.Unrenderable = true
@@ -323,7 +323,7 @@ func (w *Worker) recordOutcome(ctx context.Context, row delivery.Row, res result
 	var out delivery.Outcome
 	err := w.cfg.Retry.Do(ctx, "record outcome", noRow, func(ctx context.Context) error {
 		var err error
-		switch res.outcome {
+		switch res.outcome() {
 		case accepted:
 			out, err = w.cfg.Store.Accepted(ctx, row.ID, row.Token, res.providerID)
 		case permanent:

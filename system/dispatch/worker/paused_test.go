@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/system/dispatch/scheduler"
 	"mailproof/system/provider"
 )
 
@@ -18,19 +17,19 @@ func TestAPausedProcessDoesNotBlameItsProvider(t *testing.T) {
 	transientError := func(f provider.Failure) error { return &provider.TransientError{Failure: f} }
 	for _, c := range []struct {
 		err  error
-		want scheduler.Result
+		want provider.Result
 	}{
-		{transientError(provider.Failure{Stage: provider.StageMail, Unavailable: true, Err: context.DeadlineExceeded}), scheduler.Nothing},
-		{transientError(provider.Failure{Stage: provider.StageData, Err: os.ErrDeadlineExceeded}), scheduler.Nothing},
-		{transientError(provider.Failure{Stage: provider.StageBody, Err: ErrLeaseOver}), scheduler.Nothing},
-		{transientError(provider.Failure{Stage: provider.StageDot, Code: 451, Err: errors.New("try later")}), scheduler.Deferred},
-		{&provider.AmbiguousError{Failure: provider.Failure{Stage: provider.StageDot, Err: os.ErrDeadlineExceeded}}, scheduler.Nothing},
-		{nil, scheduler.Accepted},
+		{transientError(provider.Failure{Stage: provider.StageMail, Unavailable: true, Err: context.DeadlineExceeded}), provider.NoSession},
+		{transientError(provider.Failure{Stage: provider.StageData, Err: os.ErrDeadlineExceeded}), provider.NoSession},
+		{transientError(provider.Failure{Stage: provider.StageBody, Err: ErrLeaseOver}), provider.NoSession},
+		{transientError(provider.Failure{Stage: provider.StageDot, Code: 451, Err: errors.New("try later")}), provider.Deferred},
+		{&provider.AmbiguousError{Failure: provider.Failure{Stage: provider.StageDot, Err: os.ErrDeadlineExceeded}}, provider.Undecided},
+		{nil, provider.Accepted},
 	} {
 		inTime := classify("", c.err)
 		late := afterLease(inTime)
-		require.Equal(t, c.want, meanings[late.kind].result, "%v", c.err)
-		require.Equal(t, inTime.outcome, late.outcome, "%v", c.err)
+		require.Equal(t, c.want, late.kind, "%v", c.err)
+		require.Equal(t, inTime.outcome(), late.outcome(), "%v", c.err)
 		require.Equal(t, inTime.refusal, late.refusal, "%v", c.err)
 	}
 }
@@ -56,13 +55,13 @@ func (s timingOut) Send(context.Context, provider.Message, func() error) (string
 
 func TestATimeoutCountsAgainstTheProviderOnlyWithinTheLease(t *testing.T) {
 	t.Parallel()
-	for took, want := range map[time.Duration]scheduler.Result{30 * time.Second: scheduler.Unavailable, time.Minute: scheduler.Nothing} {
+	for took, want := range map[time.Duration]provider.Result{30 * time.Second: provider.Unavailable, time.Minute: provider.NoSession} {
 		w := newWorld(t)
 		w.slow = took
 		worker := w.worker()
 		leaseEnd := w.now.Add(45 * time.Second)
 		c := &claimed{job: &job{}, row: row(), sender: timingOut{w}, provider: worker.providers[worker.cfg.Providers[0].Name]}
 		c.watch = &watch{w: worker, sending: t.Context(), heldUntil: leaseEnd}
-		require.Equal(t, want, meanings[worker.transmit(c, provider.Message{}, held{since: w.now, until: leaseEnd}).kind].result, "after %s", took)
+		require.Equal(t, want, worker.transmit(c, provider.Message{}, held{since: w.now, until: leaseEnd}).kind, "after %s", took)
 	}
 }

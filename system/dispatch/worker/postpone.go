@@ -8,6 +8,7 @@ import (
 	"mailproof/system/delivery/wakeup"
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/scheduler"
+	"mailproof/system/provider"
 )
 
 const (
@@ -25,7 +26,7 @@ func because(reason scheduler.Reason) error { return errors.New("postponed: " + 
 
 // postpone is the result for an email that must wait, in a retry queue or in this process, and loses no attempt.
 func postpone(why error, wait time.Duration) result {
-	r := resultOf(notSent, why)
+	r := resultOf(provider.NotSent, why)
 	r.refusal.RetryAfter = wait
 	return r
 }

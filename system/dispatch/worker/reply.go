@@ -29,8 +29,8 @@ func (w *Worker) reportReply(c *claimed, res *result) {
 	w.weighAtBackup(c, res)
 	f, _ := provider.FailureOf(res.err)
 	reply := scheduler.Reply{
-		Result: resultFor(res.kind, f), Cause: res.err, ServerTime: res.took, RetryAfter: f.RetryAfter,
-		Refused: res.outcome == transient || res.outcome == senderRejected, Costs: !res.refusal.Free,
+		Result: res.kind, Cause: res.err, ServerTime: res.took, RetryAfter: f.RetryAfter,
+		Refused: res.outcome() == transient || res.outcome() == senderRejected, Costs: !res.refusal.Free,
 		MayPassSome: f.Limit == provider.LimitQuota || f.Inferred, BackupRejected: res.refusal.BackupRejected,
 	}
 	var record scheduler.Record
@@ -41,32 +41,32 @@ func (w *Worker) reportReply(c *claimed, res *result) {
 	if reply.Refused {
 		c.applyRecord(record, res)
 	}
-	concernsOthers := res.kind == loginRejected || record.Recipients > 1 || record.Refusals >= alertAlone
+	concernsOthers := res.kind.ConcernsEverybody() || record.Recipients > 1 || record.Refusals >= alertAlone
 	switch {
-	case res.outcome == senderRejected && (f.Inferred || (record.Strikes == 0 && concernsOthers)):
+	case res.outcome() == senderRejected && (f.Inferred || (record.Strikes == 0 && concernsOthers)):
 		res.alert = alerts.SenderRejected
-	case record.HasPausedLong && (res.kind == outage || res.kind == lostReply):
+	case record.HasPausedLong && (res.kind == provider.Unavailable || res.kind == provider.Lost):
 		res.alert = alerts.MailServerUnavailable
 	}
 }
 
 func (w *Worker) replyForBudget(c *claimed, res result, record scheduler.Record) budget.Reply {
-	if res.outcome == accepted || res.outcome == ambiguous {
-		return budget.Reply{Kind: meanings[res.kind].budget, Segments: res.segments, Again: record.Refusals > 0}
+	if res.kind.MayHaveArrived() {
+		return budget.Reply{Result: res.kind, Segments: res.segments, Again: record.Refusals > 0}
 	}
-	if res.kind != throttle {
-		return budget.Reply{Kind: meanings[res.kind].budget}
+	if !res.kind.IsLimit() {
+		return budget.Reply{Result: res.kind}
 	}
 	w.cfg.Metrics.Throttled(c.row.Type.Lane())
-	f, _ := provider.FailureOf(res.err)
-	if f.Limit == provider.LimitConnections { // this throttle says nothing about the rate
+	if res.kind == provider.Crowded { // this says nothing about the rate
 		c.provider.Account.budget.ConnectionRefused(true, res.refusal.Err)
-		return budget.Reply{Kind: budget.Refused}
+		return budget.Reply{Result: res.kind}
 	}
+	f, _ := provider.FailureOf(res.err)
 	if f.Stage == provider.StageResponse { // a 429 asks the whole client to wait (RFC 6585 section 4)
 		f.RetryAfter = cmp.Or(f.RetryAfter, w.cfg.Pause.First)
 	}
-	return budget.Reply{Kind: budget.Throttled, RetryAfter: f.RetryAfter, Text: res.refusal.Err, Again: record.Refusals > 1, Suspect: record.Strikes > 0}
+	return budget.Reply{Result: res.kind, RetryAfter: f.RetryAfter, Text: res.refusal.Err, Again: record.Refusals > 1, Suspect: record.Strikes > 0}
 }
 
 // applyRecord copies the scheduler's decision about a refusal into the result. The scheduler decides what a refusal
@@ -95,14 +95,11 @@ func (w *Worker) weighAtBackup(c *claimed, res *result) {
 		return
 	}
 	res.refusal.BackupRejected = rejectsForGood(*res, c.row.Recipient)
-	if res.refusal.BackupRejected && res.outcome == permanent {
-		res.outcome = transient
-	}
 	switch {
 	case w.router == nil:
 	case res.refusal.BackupRejected:
 		w.router.BackupRejected(res.err)
-	case res.kind == isAccepted:
+	case res.kind == provider.Accepted:
 		w.router.BackupAccepted()
 	}
 }
@@ -111,10 +108,10 @@ func (w *Worker) weighAtBackup(c *claimed, res *result) {
 func rejectsForGood(res result, recipient string) bool {
 	f, _ := provider.FailureOf(res.err)
 	switch res.kind {
-	case permanentError:
+	case provider.Permanent:
 		reply := smtpreply.Reply{Code: f.Code, Enhanced: f.Enhanced, Text: fmt.Sprint(f.Err)}
 		return reply.Cause(recipient) != smtpreply.BadAddress && !reply.IsSuppressed(recipient)
-	case invalid: // the server lacks SMTPUTF8
+	case provider.Invalid: // the server lacks SMTPUTF8
 		return f.Stage == provider.StageMail
 	}
 	return f.Inferred
@@ -123,7 +120,7 @@ func rejectsForGood(res result, recipient string) bool {
 // reportBadAddress leaves the suppression to [Config.AddressRejected]. It runs before the outcome is recorded, because
 // a crash after that would lose the suppression. The email becomes DEAD even if AddressRejected fails.
 func (w *Worker) reportBadAddress(ctx context.Context, c *claimed, res *result) {
-	isBadAddress := res.outcome == permanent && res.refusal.HardBounce
+	isBadAddress := res.outcome() == permanent && res.refusal.HardBounce
 	if !isBadAddress || w.cfg.AddressRejected == nil {
 		return
 	}

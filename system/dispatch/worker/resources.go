@@ -35,8 +35,8 @@ func (w *Worker) dial(dial scheduler.Dial) *connection {
 			case err == nil:
 				dial.Connected()
 			default:
-				result := resultOfDial(err)
-				p.Account.budget.ConnectionRefused(result == scheduler.Crowded || result == scheduler.Throttled, err.Error())
+				result := provider.ResultOfDial(err)
+				p.Account.budget.ConnectionRefused(result.IsLimit(), err.Error())
 				dial.DialFailed(result, err)
 				cancel()
 			}
@@ -82,7 +82,7 @@ func (w *Worker) finishPermit(permit **budget.Permit, reply budget.Reply) {
 	}
 	(*permit).Done(reply)
 	*permit = nil
-	if reply.Kind == budget.Unused && w.cfg.Limit != nil {
+	if reply.Result == provider.NotSent && w.cfg.Limit != nil {
 		w.cfg.Limit.Return()
 	}
 }

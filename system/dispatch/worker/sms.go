@@ -6,6 +6,7 @@ import (
 
 	"mailproof/system/delivery"
 	"mailproof/system/dispatch/sms"
+	"mailproof/system/provider"
 )
 
 // sendWithinCaps is [Worker.send], unless the SMS is over a cap: that is a permanent failure.
@@ -13,12 +14,12 @@ func (w *Worker) sendWithinCaps(ctx context.Context, c *claimed) (result, error)
 	err := w.cfg.Retry.Do(ctx, "count SMS", sms.Refused, func(ctx context.Context) error { return w.caps.Reserve(ctx, c.row) })
 	switch {
 	case sms.Refused(err):
-		return resultOf(invalid, err), nil
+		return resultOf(provider.Invalid, err), nil
 	case err != nil:
 		return result{}, err
 	}
 	res, err := w.send(ctx, c)
-	if res.outcome != accepted && res.outcome != ambiguous {
+	if !res.kind.MayHaveArrived() {
 		// If this fails, the attempt stays counted, which exceeds no cap.
 		_ = w.cfg.Retry.Do(ctx, "uncount SMS", nil, func(ctx context.Context) error { return w.caps.Release(ctx, c.row) })
 	}

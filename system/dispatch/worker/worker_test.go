@@ -537,7 +537,7 @@ type closing struct{ worker *Worker }
 func (c *closing) Wait(ctx context.Context) error {
 	permit, err := c.worker.providers[""].Account.budget.TakeAfter(ctx, budget.Marketing, 0)
 	if err == nil {
-		permit.Done(budget.Reply{Kind: budget.Throttled, RetryAfter: 2 * time.Second})
+		permit.Done(budget.Reply{Result: provider.Throttled, RetryAfter: 2 * time.Second})
 	}
 	return err
 }
