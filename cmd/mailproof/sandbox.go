@@ -20,7 +20,6 @@ import (
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/targets"
 	"mailproof/system/delivery"
-	"mailproof/system/provider"
 	"mailproof/system/render"
 )
 

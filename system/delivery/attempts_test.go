@@ -18,7 +18,7 @@ func (b bench) kept(id uuid.UUID) []string {
 
 func (b bench) refuse(id uuid.UUID, r Refusal) {
 	b.t.Helper()
-	must(b.Transient(b.t.Context(), id, b.claim(id).Token, r))(b.t)
+	must(b.Attempts().Transient(b.t.Context(), id, b.claim(id).Token, r))(b.t)
 	b.becomesDue(id)
 }
 
@@ -30,21 +30,21 @@ func TestEachAttemptThatDidNotSucceedIsKept(t *testing.T) {
 	b.refuse(id, Refusal{Err: "421", Free: true})
 	b.refuse(id, Refusal{Err: "postponed: the provider is paused", Free: true})
 	b.refuse(id, Refusal{Err: "451"})
-	must(b.Ambiguous(ctx, id, b.claim(id).Token, "EOF"))(t)
+	must(b.Attempts().Ambiguous(ctx, id, b.claim(id).Token, "EOF"))(t)
 	b.becomesDue(id)
 	killed := b.claim(id)
 	b.leaseRunsOut(id)
 	last := b.claim(id)
-	must(b.Transient(ctx, id, killed.Token, Refusal{Err: "too late"}))(t)
+	must(b.Attempts().Transient(ctx, id, killed.Token, Refusal{Err: "too late"}))(t)
 	for range 2 { // the reply to the first call was lost
-		must(b.Permanent(ctx, id, last.Token, Refusal{Err: "550"}))(t)
+		must(b.Attempts().Permanent(ctx, id, last.Token, Refusal{Err: "550"}))(t)
 	}
 	require.Equal(t, []string{
 		"1 1 refused 421 free", "2 1 refused 451", "3 2 unconfirmed EOF", "4 3 interrupted", "5 4 rejected 550",
 	}, b.kept(id))
 
 	sent := b.ticket("b2")
-	must(b.Accepted(ctx, sent, b.claim(sent).Token, "p"))(t)
+	must(b.Attempts().Accepted(ctx, sent, b.claim(sent).Token, "p"))(t)
 	require.Empty(t, b.kept(sent))
 }
 
@@ -64,11 +64,11 @@ func TestEachProviderOfOneClaimHasItsOwnAttempt(t *testing.T) {
 	id := b.ticket("b1")
 	r := b.claim(id)
 	for range 2 { // the reply to the first call was lost
-		must(b.FailOver(ctx, id, r.Token, "backup", "451"))(t)
+		must(b.Attempts().FailOver(ctx, id, r.Token, "backup", "451"))(t)
 	}
 	require.Equal(t, []string{"1 1 refused 451 free"}, b.kept(id))
 	both := Refusal{Err: "451; at the backup: 452", Replies: [2]Reply{{"", "451"}, {"backup", "452"}}}
-	must(b.Transient(ctx, id, r.Token, both))(t)
+	must(b.Attempts().Transient(ctx, id, r.Token, both))(t)
 	require.Equal(t, []string{"1 1 refused 451", "2 1 backup refused 452 free"}, b.kept(id))
 }
 

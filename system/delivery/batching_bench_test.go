@@ -45,9 +45,9 @@ func benchLife(b *testing.B, workers int, grouped, stopped bool) {
 	require.NoError(b, err)
 	defer pool.Close()
 	s := New(pool, testConfig(AtMostOnce))
-	var store life = s
+	var store life = s.Attempts()
 	if grouped {
-		store = NewBatchingStore(s, time.Minute, workers)
+		store = NewBatchingStore(s.Attempts(), time.Minute, workers)
 	}
 	ids := make([]uuid.UUID, 0, b.N)
 	for from := 0; from < b.N; from += 500 {
@@ -59,14 +59,14 @@ func benchLife(b *testing.B, workers int, grouped, stopped bool) {
 				Recipient: "a@example.com", Payload: []byte(`{"template":"offer","data":{"headline":"h","text":"t"}}`), Generation: 1,
 			})
 		}
-		found, err := s.Insert(b.Context(), rows)
+		found, err := s.Intake().Insert(b.Context(), rows)
 		require.NoError(b, err)
 		for _, f := range found {
 			ids = append(ids, f.ID)
 		}
 	}
 	if stopped {
-		require.NoError(b, s.StopCampaign(b.Context(), "bench"))
+		require.NoError(b, s.Campaigns().StopCampaign(b.Context(), "bench"))
 	}
 	mail := make([]byte, 2000)
 	var next atomic.Int64

@@ -19,7 +19,7 @@ import (
 func TestGroupAnswersEachWorker(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
-	g := NewBatchingStore(b.Store, time.Minute, manyWorkers)
+	g := NewBatchingStore(b.Store.Attempts(), time.Minute, manyWorkers)
 	const rows = 300
 	ids := make([]uuid.UUID, rows)
 	for i := range ids {
@@ -97,7 +97,7 @@ func TestGroupKeepsWhatItWon(t *testing.T) {
 			s.db = failing{b.pool, name}
 			free, taken := b.ticket("free"), b.ticket("taken")
 			b.claim(taken)
-			claims, err := s.claimGroup(t.Context(), []claiming{{id: taken}, {id: free}})
+			claims, err := s.Attempts().claimGroup(t.Context(), []claiming{{id: taken}, {id: free}})
 			require.NoError(t, err)
 			require.Nil(t, claims[0], "to be asked for alone")
 			require.NotNil(t, claims[1])

@@ -7,14 +7,21 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+	"uuid"
 
 	"github.com/jackc/pgx/v5"
 )
 
+// Campaigns stops and counts campaigns, and leaves their suppressed readers out.
+type Campaigns struct {
+	table
+	maxAttempts int
+}
+
 // StopCampaign sets the flag that each claim of the campaign's emails reads (C-14). Emails that are
 // claimed already are sent, and later claims make their emails CANCELLED. It may be repeated, and
 // cannot be undone.
-func (s *Store) StopCampaign(ctx context.Context, campaignID string) error {
+func (s Campaigns) StopCampaign(ctx context.Context, campaignID string) error {
 	if _, err := s.db.Exec(ctx, sqlStopCampaign, campaignID); err != nil {
 		return fmt.Errorf("stop campaign %q: %w", campaignID, err)
 	}
@@ -22,7 +29,7 @@ func (s *Store) StopCampaign(ctx context.Context, campaignID string) error {
 }
 
 // CampaignStopped is when the campaign was stopped; nil: it was not.
-func (s *Store) CampaignStopped(ctx context.Context, campaignID string) (*time.Time, error) {
+func (s Campaigns) CampaignStopped(ctx context.Context, campaignID string) (*time.Time, error) {
 	res, err := s.db.Query(ctx, sqlCampaignStopped, campaignID)
 	if err != nil {
 		return nil, fmt.Errorf("campaign %q: %w", campaignID, err)
@@ -42,7 +49,7 @@ var ErrCampaignPurged = errors.New("the retention has deleted emails of this cam
 	"For a new campaign, use a new id")
 
 // CampaignPurged reports whether any row of the campaign was deleted.
-func (s *Store) CampaignPurged(ctx context.Context, campaignID string) (bool, error) {
+func (s Campaigns) CampaignPurged(ctx context.Context, campaignID string) (bool, error) {
 	purged, err := scalar[bool](ctx, s.db, sqlCampaignPurged, campaignID)
 	if err != nil {
 		return false, fmt.Errorf("campaign %q: %w", campaignID, err)
@@ -64,7 +71,7 @@ type CampaignState struct {
 
 // Campaign counts a campaign's emails by state. Total is 0 for a campaign that
 // nobody has sent yet.
-func (s *Store) Campaign(ctx context.Context, campaignID string) (CampaignState, error) {
+func (s Campaigns) Campaign(ctx context.Context, campaignID string) (CampaignState, error) {
 	c := CampaignState{Counts: map[Status]int64{}}
 	var err error
 	if c.StoppedAt, err = s.CampaignStopped(ctx, campaignID); err != nil {
@@ -137,10 +144,53 @@ const sqlExistingKeys = `-- existing_keys
 SELECT ARRAY(SELECT n.dedupe_key FROM notifications n WHERE n.dedupe_key = ANY($1::text[]))`
 
 // ExistingKeys returns those of the keys that have a row.
-func (s *Store) ExistingKeys(ctx context.Context, keys []string) ([]string, error) {
+func (s Campaigns) ExistingKeys(ctx context.Context, keys []string) ([]string, error) {
 	found, err := scalar[[]string](ctx, s.db, sqlExistingKeys, keys)
 	if err != nil {
 		return nil, fmt.Errorf("find existing emails: %w", err)
 	}
 	return found, nil
+}
+
+const sqlSuppressedKeys = `-- suppressed_keys
+SELECT coalesce(array_agg(u.key), '{}') FROM unnest($1::text[]) AS u(key) WHERE ` + keyIsSuppressed
+
+// sqlInsertSuppressed: absent, suppressed → CANCELLED tombstone, which holds nothing about the person.
+const sqlInsertSuppressed = `-- insert_suppressed
+WITH hit AS (
+  SELECT u.id, u.key FROM unnest($2::uuid[], $3::text[]) AS u(id, key) WHERE ` + keyIsSuppressed + `
+), made AS (
+  INSERT INTO notifications
+    (id, dedupe_key, booking_id, campaign_id, type, channel, recipient, payload, status, generation, attempt_limit, cancel_requested, last_error)
+  SELECT id, key, '', $1, 'MARKETING', 'EMAIL', '', '{}', 'CANCELLED', 1, $4, true, '` + SuppressedError + `' FROM hit
+  ORDER BY key
+  ON CONFLICT DO NOTHING
+  RETURNING id
+)
+SELECT ARRAY(SELECT key FROM hit), (SELECT count(*) FROM made)`
+
+// SuppressedKeys returns the keys of a campaign whose address is suppressed.
+func (s Campaigns) SuppressedKeys(ctx context.Context, keys []string) ([]string, error) {
+	found, err := scalar[[]string](ctx, s.db, sqlSuppressedKeys, keys)
+	if err != nil {
+		return nil, fmt.Errorf("find suppressed addresses: %w", err)
+	}
+	return found, nil
+}
+
+// InsertSuppressed is [Campaigns.SuppressedKeys] that also leaves a tombstone for each such key without
+// a row. Call it before [Intake.Insert], which then stores neither the address nor its text.
+func (s Campaigns) InsertSuppressed(ctx context.Context, campaignID string, keys []string) (found []string, made int, err error) {
+	ids := make([]uuid.UUID, len(keys))
+	for i := range ids {
+		ids[i] = uuid.NewV7()
+	}
+	res, err := s.db.Query(ctx, sqlInsertSuppressed, campaignID, binary(ids), keys, s.maxAttempts)
+	if err == nil {
+		_, err = pgx.ForEachRow(res, []any{&found, &made}, func() error { return nil })
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("leave out suppressed addresses: %w", err)
+	}
+	return found, made, nil
 }

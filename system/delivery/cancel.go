@@ -41,16 +41,16 @@ type Cancelling struct {
 // SENDING and UNKNOWN with CancelAsked, whose answer comes when the attempt's
 // outcome is recorded. A cancellation that is older than the key's generation changes nothing.
 // It may be repeated: Changed is then false and the row the same (C-09).
-func (s *Store) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error) {
+func (s Intake) Cancel(ctx context.Context, c CancelRequest) (Cancelling, error) {
 	results, err := s.CancelEach(ctx, []CancelRequest{c})
 	return results[0], err
 }
 
-// CancelEach is [Store.Cancel] for each request in turn, in a fixed number of statements. Only different
+// CancelEach is [Intake.Cancel] for each request in turn, in a fixed number of statements. Only different
 // requests for one booking or key, and rows that stay locked, add more.
 //
 // It always returns one result for each request. After an error, those that may not be applied are zero.
-func (s *Store) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
+func (s Intake) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
 	results := make([]Cancelling, len(all))
 	for _, c := range all {
 		if err := c.validate(); err != nil {
@@ -60,8 +60,8 @@ func (s *Store) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelli
 	plan := keybatch.Of(all, func(c CancelRequest) []string { return []string{"booking " + c.BookingID, "key " + c.DedupeKey} })
 	for _, round := range plan.Rounds {
 		requests := keybatch.Pick(all, round)
-		applied, err := applyAroundLocks(ctx, s, requests, bookingsProbe(requests), func(s *Store, some []CancelRequest) ([]Cancelling, error) {
-			return s.cancelBookings(ctx, some)
+		applied, err := applyAroundLocks(ctx, s.table, requests, bookingsProbe(requests), func(tx table, some []CancelRequest) ([]Cancelling, error) {
+			return s.on(tx).cancelBookings(ctx, some)
 		})
 		for i, position := range round {
 			results[position] = applied[i]
@@ -85,7 +85,7 @@ func (s *Store) CancelEach(ctx context.Context, all []CancelRequest) ([]Cancelli
 }
 
 // cancelBookings applies requests that share no booking and no key.
-func (s *Store) cancelBookings(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
+func (s Intake) cancelBookings(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
 	var bookings, keys []string
 	generationOf := make(map[string]int, len(all))
 	positions := make(map[string]int, len(all))
@@ -147,7 +147,7 @@ func (c CancelRequest) validate() error {
 }
 
 // cancelKeys cancels the rows of different keys, and returns a result for each.
-func (s *Store) cancelKeys(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
+func (s Intake) cancelKeys(ctx context.Context, all []CancelRequest) ([]Cancelling, error) {
 	if len(all) == 0 {
 		return nil, nil
 	}
@@ -167,7 +167,7 @@ func (s *Store) cancelKeys(ctx context.Context, all []CancelRequest) ([]Cancelli
 		erasureKeys = append(erasureKeys, erasureKey(c.Recipient))
 		unchanged[c.DedupeKey] = i
 	}
-	changed, err := s.rows(ctx, sqlCancel, binary(ids), keys, bookings, types, channels, recipients, generations, s.cfg.MaxAttempts, erasureKeys)
+	changed, err := s.rows(ctx, sqlCancel, binary(ids), keys, bookings, types, channels, recipients, generations, s.maxAttempts, erasureKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +194,7 @@ func (s *Store) cancelKeys(ctx context.Context, all []CancelRequest) ([]Cancelli
 }
 
 // cancelRows is cancelKeys for rows that were read.
-func (s *Store) cancelRows(ctx context.Context, rows []Row) ([]Cancelling, error) {
+func (s Intake) cancelRows(ctx context.Context, rows []Row) ([]Cancelling, error) {
 	all := make([]CancelRequest, len(rows))
 	for i, r := range rows {
 		all[i] = CancelRequest{BookingID: r.BookingID, DedupeKey: r.DedupeKey, Generation: r.Generation, Type: r.Type, Channel: r.Channel}

@@ -17,12 +17,12 @@ import (
 type Claim struct {
 	// Row is set when the claim was won: the caller holds the row until
 	// LeaseLeft has passed since the call was made. It lacks the stored bytes of an email
-	// with large attachments: [Store.Get] and [Store.StoreRendered] return them.
+	// with large attachments: [Store.Get] and [Attempts.StoreRendered] return them.
 	Row       *Row
 	LeaseLeft time.Duration
 	// Otherwise Status is the row's state and Wait the time until asking again
 	// makes sense: zero when the row is settled, and for a waiting row whose message
-	// [Store.Scheduled] brings when it is due.
+	// [Sweeps.Scheduled] brings when it is due.
 	Status Status
 	Wait   time.Duration
 	// Token and Attempts of the row as it is, for the log.
@@ -53,10 +53,10 @@ var claimBriefly = strings.Replace(sqlClaim, "WHERE ", "WHERE set_config('lock_t
 //
 // claimID is new for each claim. After an error the row may be claimed all the same:
 // repeat the call with the same id to get it.
-func (s *Store) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error) {
+func (s Attempts) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, error) {
 	var last Claim
 	for range claimRounds {
-		won, err := s.one(ctx, claimBriefly, id, s.cfg.Lease, s.resendable, claimID, s.cfg.MarketingProvider, s.cfg.MaxAttempts)
+		won, err := s.one(ctx, claimBriefly, id, s.lease, s.resendable, claimID, s.marketingProvider, s.maxAttempts)
 		if err == nil {
 			return s.won(won), nil
 		}
@@ -89,13 +89,13 @@ func IsLockTimeout(err error) bool {
 // ClaimEach claims the rows with these ids. It leaves out those that cannot be claimed now, and passes over those that
 // another transaction holds, without waiting (A1-05).
 //
-// claimID is new for each call. After an error rows may be claimed all the same: see [Store.GiveBack].
-func (s *Store) ClaimEach(ctx context.Context, ids []uuid.UUID, claimID uuid.UUID) ([]Claim, error) {
+// claimID is new for each call. After an error rows may be claimed all the same: see [Attempts.GiveBack].
+func (s Attempts) ClaimEach(ctx context.Context, ids []uuid.UUID, claimID uuid.UUID) ([]Claim, error) {
 	asked := make([]claiming, len(ids))
 	for i, id := range ids {
 		asked[i] = claiming{id: id, claimID: claimID}
 	}
-	rows, err := s.group(ctx, scanWithMail, sqlClaimGroup, s.claimArgs(asked)...)
+	rows, err := collect(ctx, s.db, scanWithMail, sqlClaimGroup, s.claimArgs(asked)...)
 	if err != nil {
 		return nil, fmt.Errorf("claim %d rows: %w", len(ids), err)
 	}
@@ -106,7 +106,7 @@ func (s *Store) ClaimEach(ctx context.Context, ids []uuid.UUID, claimID uuid.UUI
 	return claims, nil
 }
 
-func (s *Store) claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID, from map[contract.MailType]lowerBounds) ([]Row, error) {
+func (s Attempts) claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID, from map[contract.MailType]lowerBounds) ([]Row, error) {
 	var types []string
 	var most []int
 	var dueFrom, leasesFrom []time.Time
@@ -116,7 +116,7 @@ func (s *Store) claimable(ctx context.Context, limits map[contract.MailType]int,
 		dueFrom = append(dueFrom, from[t].dueSince)
 		leasesFrom = append(leasesFrom, from[t].lockedUntil)
 	}
-	res, _ := s.db.Query(ctx, sqlClaimable, most, s.cfg.Lease, s.resendable, types, binary(except), dueFrom, leasesFrom) // CollectRows returns its error
+	res, _ := s.db.Query(ctx, sqlClaimable, most, s.lease, s.resendable, types, binary(except), dueFrom, leasesFrom) // CollectRows returns its error
 	rows, err := pgx.CollectRows(res, scanClaimable)
 	if err != nil {
 		return nil, fmt.Errorf("read the claimable rows: %w", err)
@@ -131,7 +131,7 @@ func scanClaimable(found pgx.CollectableRow) (r Row, err error) {
 
 // ClaimableRequests is [Cursor.Claimable] for the requests that named no later time, however many reminders are due
 // before them. It is for a service that publishes no wake-up messages.
-func (s *Store) ClaimableRequests(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
+func (s Attempts) ClaimableRequests(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
 	var types []string
 	var most []int
 	for t, limit := range limits {
@@ -147,7 +147,7 @@ func (s *Store) ClaimableRequests(ctx context.Context, limits map[contract.MailT
 
 // GiveBack ends the claims of a batch that nobody sends for, because the reply was lost. The
 // emails are due at once. It may be repeated.
-func (s *Store) GiveBack(ctx context.Context, claimID uuid.UUID) error {
+func (s Attempts) GiveBack(ctx context.Context, claimID uuid.UUID) error {
 	type held struct {
 		ID    uuid.UUID
 		Token int64
@@ -168,27 +168,27 @@ func (s *Store) GiveBack(ctx context.Context, claimID uuid.UUID) error {
 // replyLost gives back a claim under which nothing was sent.
 var replyLost = Refusal{Err: "the answer to the claim was lost", Free: true, RetryAfter: time.Microsecond}
 
-func (s *Store) won(r Row) Claim {
-	return Claim{Row: &r, LeaseLeft: s.cfg.Lease, Status: r.Status, Token: r.Token, Attempts: r.Attempts}
+func (s Attempts) won(r Row) Claim {
+	return Claim{Row: &r, LeaseLeft: s.lease, Status: r.Status, Token: r.Token, Attempts: r.Attempts}
 }
 
 // Extend makes the lease of a held row end one lease from now, for a mail server that
 // answers the final dot only after minutes. It returns how long the caller holds the row,
 // counted from before the call, or [ErrNotHeld]. It may be repeated.
-func (s *Store) Extend(ctx context.Context, id uuid.UUID, token int64) (left time.Duration, err error) {
-	tag, err := s.db.Exec(ctx, sqlExtend, id, token, s.cfg.Lease)
+func (s Attempts) Extend(ctx context.Context, id uuid.UUID, token int64) (left time.Duration, err error) {
+	tag, err := s.db.Exec(ctx, sqlExtend, id, token, s.lease)
 	if err == nil && tag.RowsAffected() == 0 {
 		err = ErrNotHeld
 	}
 	if err != nil {
 		return 0, wrapID("extend the lease", id, err)
 	}
-	return s.cfg.Lease, nil
+	return s.lease, nil
 }
 
 // lookAtClaim finds out why a claim was refused. done is false if the claim can be repeated at once.
-func (s *Store) lookAtClaim(ctx context.Context, id, claimID uuid.UUID) (answer Claim, done bool, err error) {
-	res, err := s.db.Query(ctx, sqlClaimLook, id, s.cfg.Lease, s.resendable, claimID)
+func (s Attempts) lookAtClaim(ctx context.Context, id, claimID uuid.UUID) (answer Claim, done bool, err error) {
+	res, err := s.db.Query(ctx, sqlClaimLook, id, s.lease, s.resendable, claimID)
 	if err != nil {
 		return Claim{}, false, err
 	}
@@ -221,7 +221,7 @@ func (s *Store) lookAtClaim(ctx context.Context, id, claimID uuid.UUID) (answer 
 		if wait > 0 && !row.CancelAsked && !row.LateAccepted {
 			answer.Row, answer.LeaseLeft = &row, wait
 			if s.mayAwaitEvidence(row, wait) { // an extension would take back what await_evidence has added
-				answer.LeaseLeft = min(wait, s.cfg.Lease)
+				answer.LeaseLeft = min(wait, s.lease)
 			}
 			return answer, true, nil
 		}
@@ -232,13 +232,13 @@ func (s *Store) lookAtClaim(ctx context.Context, id, claimID uuid.UUID) (answer 
 	case "own":
 		_, err = s.Transient(ctx, id, row.Token, replyLost)
 	case "stopped":
-		_, err = s.rows(ctx, sqlCancelCampaign, id, s.cfg.Lease)
+		_, err = s.rows(ctx, sqlCancelCampaign, id, s.lease)
 	case "expired":
 		_, err = s.rows(ctx, sqlExpire, id)
 	case "unsupported":
 		_, err = s.GiveUp(ctx, id, fmt.Sprintf("channel %s is not supported", row.Channel))
 	case "lease over":
-		_, err = s.rows(ctx, sqlLeaseOver, id, s.cfg.Lease, s.resendable)
+		_, err = s.rows(ctx, sqlLeaseOver, id, s.lease, s.resendable)
 	default:
 		err = fmt.Errorf("verdict %q is not known", verdict)
 	}

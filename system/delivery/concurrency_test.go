@@ -31,14 +31,14 @@ func TestWorkersSideBySide(t *testing.T) {
 		t.Run(string(policy)+" in groups", func(t *testing.T) {
 			t.Parallel()
 			w := newTurmoil(t, policy)
-			w.group = NewBatchingStore(w.Store, time.Minute, 1)
+			w.group = NewBatchingStore(w.Store.Attempts(), time.Minute, 1)
 			w.runWithSeed()
 		})
 	}
 	t.Run("as the tickets' lane", func(t *testing.T) {
 		t.Parallel()
 		w := newTurmoil(t, AtMostOnce)
-		w.group = NewLowLatencyStore(w.Store, time.Minute)
+		w.group = NewLowLatencyStore(w.Store.Attempts(), time.Minute)
 		w.runWithSeed()
 	})
 }
@@ -100,14 +100,14 @@ func (w *turmoil) Claim(ctx context.Context, id, claimID uuid.UUID) (Claim, erro
 	if w.group != nil {
 		return w.group.Claim(ctx, id, claimID)
 	}
-	return w.Store.Claim(ctx, id, claimID)
+	return w.Store.Attempts().Claim(ctx, id, claimID)
 }
 
 func (w *turmoil) Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (Outcome, error) {
 	if w.group != nil {
 		return w.group.Accepted(ctx, id, token, providerID)
 	}
-	return w.Store.Accepted(ctx, id, token, providerID)
+	return w.Store.Attempts().Accepted(ctx, id, token, providerID)
 }
 
 func (w *turmoil) runWithSeed() {
@@ -224,11 +224,11 @@ func (w *turmoil) settle(ctx context.Context, id uuid.UUID, token int64, reply s
 	case "250":
 		_, err = w.Accepted(ctx, id, token, "p")
 	case "451":
-		_, err = w.Transient(ctx, id, token, Refusal{Err: reply})
+		_, err = w.Attempts().Transient(ctx, id, token, Refusal{Err: reply})
 	case "550":
-		_, err = w.Permanent(ctx, id, token, Refusal{Err: reply})
+		_, err = w.Attempts().Permanent(ctx, id, token, Refusal{Err: reply})
 	default:
-		_, err = w.Ambiguous(ctx, id, token, reply)
+		_, err = w.Attempts().Ambiguous(ctx, id, token, reply)
 	}
 	return err
 }
@@ -253,11 +253,11 @@ func (w *turmoil) cutLease(ctx context.Context, rng *rand.Rand) error {
 
 func (w *turmoil) cancelOne(ctx context.Context, rng *rand.Rand) error {
 	if rng.IntN(10) != 0 {
-		_, err := w.Expire(ctx, 10)
+		_, err := w.Sweeps().Expire(ctx, 10)
 		return err
 	}
 	id := w.ids[rng.IntN(len(w.ids))]
-	if _, err := w.Cancel(ctx, cancelOf(w.mail[id].booking, 1)); err != nil {
+	if _, err := w.Intake().Cancel(ctx, cancelOf(w.mail[id].booking, 1)); err != nil {
 		return err
 	}
 	// Also without Changed: a claim that sees the stored cancellation may end the row first.
@@ -266,21 +266,21 @@ func (w *turmoil) cancelOne(ctx context.Context, rng *rand.Rand) error {
 }
 
 func (w *turmoil) sweep(ctx context.Context, _ *rand.Rand) error {
-	_, err := w.LeaseOver(ctx, 5)
+	_, err := w.Sweeps().LeaseOver(ctx, 5)
 	return err
 }
 
 // reconcile has proof of absence when nobody is in an attempt any more.
 func (w *turmoil) reconcile(ctx context.Context, _ *rand.Rand) error {
-	rows, err := w.UnknownRows(ctx, After{}, 5)
+	rows, err := w.Outcomes().UnknownRows(ctx, After{}, 5)
 	for _, r := range rows {
 		found, absent := false, false
 		w.note(r.ID, func(m *mailRecord) { found, absent = m.copies > 0, m.copies == 0 && m.active == 0 })
 		switch {
 		case found:
-			_, err = w.Found(ctx, r.ID, "p")
+			_, err = w.Outcomes().Found(ctx, r.ID, "p")
 		case absent:
-			_, err = w.ProvenAbsent(ctx, r.ID, r.Token)
+			_, err = w.Outcomes().ProvenAbsent(ctx, r.ID, r.Token)
 		}
 		if err != nil {
 			return err

@@ -54,13 +54,13 @@ type deadCount struct {
 }
 
 // Count counts the rows of a type that are not finished.
-func (s *Store) Count(ctx context.Context, t contract.MailType) (Counts, error) {
+func (s Rows) Count(ctx context.Context, t contract.MailType) (Counts, error) {
 	counts, err := s.CountEach(ctx, []contract.MailType{t})
 	return counts[t], err
 }
 
-// CountEach is [Store.Count] for several types. It reads the DEAD rows only once.
-func (s *Store) CountEach(ctx context.Context, types []contract.MailType) (map[contract.MailType]Counts, error) {
+// CountEach is [Rows.Count] for several types. It reads the DEAD rows only once.
+func (s Rows) CountEach(ctx context.Context, types []contract.MailType) (map[contract.MailType]Counts, error) {
 	dead, err := collect(ctx, s.db, pgx.RowToStructByPos[deadCount], sqlCountDead)
 	if err != nil {
 		return nil, fmt.Errorf("count the dead emails: %w", err)

@@ -14,7 +14,7 @@ func TestCountingAllTypesReadsTheDeadRowsOnce(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	b.addOldTickets(dead, Dead)
 	entries := b.entriesRead(t, func(s *Store) {
-		counts := must(s.CountEach(t.Context(), contract.MailTypes()))(t)
+		counts := must(s.Rows().CountEach(t.Context(), contract.MailTypes()))(t)
 		require.Len(t, counts, len(contract.MailTypes()))
 		require.Equal(t, Counts{Dead: dead, DeadUnpublished: dead}, counts[contract.TicketConfirmation])
 		require.Zero(t, counts[contract.Marketing])

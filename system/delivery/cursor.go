@@ -35,18 +35,18 @@ type lowerBounds struct{ dueSince, lockedUntil time.Time }
 //
 // So it finds a row that appears with an old time, as after a long transaction or a lifted hold, only after [Cursor.Rewind].
 type Cursor struct {
-	store   *Store
+	store   Attempts
 	bounds  map[contract.MailType]lowerBounds
 	rewound atomic.Bool
 }
 
 // NewCursor returns a cursor that begins at the oldest row.
-func (s *Store) NewCursor() *Cursor { return &Cursor{store: s} }
+func (s Attempts) NewCursor() *Cursor { return &Cursor{store: s} }
 
 // Rewind lets the next read begin at the oldest row. It may be called during a read.
 func (c *Cursor) Rewind() { c.rewound.Store(true) }
 
-// Claimable reads up to limits[t] rows of each type t that [Store.ClaimEach] would take, without a lock and without
+// Claimable reads up to limits[t] rows of each type t that [Attempts.ClaimEach] would take, without a lock and without
 // those in except. The rows have only their ID, Type, Recipient, CreatedAt, SendAfter and Scheduled. Calls must come one at a time.
 func (c *Cursor) Claimable(ctx context.Context, limits map[contract.MailType]int, except []uuid.UUID) ([]Row, error) {
 	if c.rewound.Swap(false) {
@@ -62,7 +62,7 @@ func (c *Cursor) Claimable(ctx context.Context, limits map[contract.MailType]int
 	return c.store.claimable(ctx, limits, except, c.bounds)
 }
 
-func (s *Store) claimableSince(ctx context.Context) (map[contract.MailType]lowerBounds, error) {
+func (s Attempts) claimableSince(ctx context.Context) (map[contract.MailType]lowerBounds, error) {
 	var types []string
 	for _, t := range contract.MailTypes() {
 		types = append(types, string(t))

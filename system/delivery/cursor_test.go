@@ -42,10 +42,10 @@ func TestACursorDoesNotRereadTheEmailsSinceASnapshot(t *testing.T) {
 	b.exec(`UPDATE notifications SET status = 'SENDING', attempts = 1, token = 1, unsettled = 1, locked_until = created_at, first_claimed_at = created_at`)
 	b.exec(`UPDATE notifications SET status = 'SENT', locked_until = NULL, sent_at = now()`)
 	limits := map[contract.MailType]int{contract.TicketConfirmation: batch, contract.Urgent: batch}
-	cursor := b.NewCursor()
+	cursor := b.Attempts().NewCursor()
 	var found []uuid.UUID
 	read := func(s *Store) {
-		cursor.store = s
+		cursor.store = s.Attempts()
 		found = ids(must(cursor.Claimable(t.Context(), limits, nil))(t))
 	}
 	require.GreaterOrEqual(t, b.entriesRead(t, read), 2*sent, "the snapshot keeps their entries")
@@ -70,7 +70,7 @@ func TestACursorReturnsToTheRowsThatItsCallerLeftOut(t *testing.T) {
 	b.leaseRunsOut(all[0])
 	b.exec(`UPDATE notifications SET created_at = created_at - interval '1 hour', locked_until = locked_until - interval '1 hour'`)
 	limits := map[contract.MailType]int{contract.TicketConfirmation: batch}
-	cursor := b.NewCursor()
+	cursor := b.Attempts().NewCursor()
 	require.Empty(t, must(cursor.Claimable(t.Context(), limits, all))(t))
 	require.Equal(t, all, ids(must(cursor.Claimable(t.Context(), limits, nil))(t)))
 }

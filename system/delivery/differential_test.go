@@ -128,7 +128,7 @@ func compare(t *testing.T, s *Store, m rowmodel.Model, e diffEvent, states []row
 func compareAwaitEvidence(t *testing.T, s *Store, m rowmodel.Model, states []rowmodel.Row, before []Row) {
 	_, err := s.db.Exec(t.Context(), `UPDATE notifications SET changed_at = now()`)
 	require.NoError(t, err)
-	held := ids(must(s.AwaitEvidence(t.Context(), ids(before)))(t))
+	held := ids(must(s.Outcomes().AwaitEvidence(t.Context(), ids(before)))(t))
 	after := diffRows(t, s)
 	for i, state := range states {
 		want, waits := m.AwaitEvidence(state)
@@ -152,7 +152,7 @@ func (e diffEvent) runAll(ctx context.Context, s *Store, rows []Row) ([]bool, er
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(8)
 	if e.group != nil {
-		together := NewBatchingStore(s, time.Minute, 1)
+		together := NewBatchingStore(s.Attempts(), time.Minute, 1)
 		g.SetLimit(100)
 		e.run = func(ctx context.Context, _ *Store, r Row) (bool, error) { return e.group(ctx, together, r) }
 	}
@@ -235,8 +235,8 @@ func restoreTable(t *testing.T, pool *pgxpool.Pool, s *Store) {
 INSERT INTO cancelled_bookings SELECT booking_id, generation FROM filled WHERE booking_id LIKE '%stored:true%';
 INSERT INTO cancellation_holds SELECT 'booking:' || booking_id, '', generation, false FROM filled WHERE booking_id LIKE '%held:true%'`)
 	require.NoError(t, err)
-	require.NoError(t, s.StopCampaign(t.Context(), "stopped"))
-	must(s.Suppress(t.Context(), ReasonUnsubscribed, "a@example.com"))(t) // only marketing cares
+	require.NoError(t, s.Campaigns().StopCampaign(t.Context(), "stopped"))
+	must(s.Suppressions().Suppress(t.Context(), ReasonUnsubscribed, "a@example.com"))(t) // only marketing cares
 }
 
 func fillTable(t *testing.T, pool *pgxpool.Pool, s *Store, states []rowmodel.Row) []Row {
@@ -356,35 +356,35 @@ func diffEvents() []diffEvent {
 		{name: "insert", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
 			in := ticket("x")
 			in.DedupeKey, in.EventID = r.DedupeKey, *r.EventID+" again"
-			out, err := s.Insert(ctx, []NewRow{in})
+			out, err := s.Intake().Insert(ctx, []NewRow{in})
 			return err == nil && out[0].New, err
 		}, model: rowmodel.Model.Insert},
 		{name: "claim", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			_, err := s.one(ctx, sqlClaim, r.ID, s.cfg.Lease, s.resendable, uuid.New(), "", diffLimit)
+			_, err := s.one(ctx, sqlClaim, r.ID, s.cfg.Lease, s.policies.resendable, uuid.New(), "", diffLimit)
 			if errors.Is(err, ErrNoRow) {
 				return false, nil
 			}
 			return err == nil, err
 		}, model: rowmodel.Model.Claim},
-		{name: "lease_over", run: raw(sqlLeaseOver, func(s *Store, r Row) []any { return []any{r.ID, s.cfg.Lease, s.resendable} }), model: rowmodel.Model.LeaseOver},
+		{name: "lease_over", run: raw(sqlLeaseOver, func(s *Store, r Row) []any { return []any{r.ID, s.cfg.Lease, s.policies.resendable} }), model: rowmodel.Model.LeaseOver},
 		{name: "cancel_campaign", run: raw(sqlCancelCampaign, func(s *Store, r Row) []any { return []any{r.ID, s.cfg.Lease} }), model: rowmodel.Model.CancelCampaign},
 		{name: "expire", run: raw(sqlExpire, func(_ *Store, r Row) []any { return []any{r.ID} }), model: rowmodel.Model.Expire},
 		{name: "give_up", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.GiveUp(ctx, r.ID, "no sender"))
+			return applied(s.Attempts().GiveUp(ctx, r.ID, "no sender"))
 		}, model: rowmodel.Model.GiveUp},
 		{name: "replay", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.Replay(ctx, r.ID, 2))
+			return applied(s.Resends().Replay(ctx, r.ID, 2))
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.Replay(r, 2) }},
 		{name: "found", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.Found(ctx, r.ID, "found"))
+			return applied(s.Outcomes().Found(ctx, r.ID, "found"))
 		}, model: rowmodel.Model.Found},
 		{name: "stamp_dlq", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			err := s.MarkDLQPublished(ctx, []Row{r})
+			err := s.Sweeps().MarkDLQPublished(ctx, []Row{r})
 			return r.Status == Dead && r.DLQPublishedAt == nil, err
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.MarkDLQPublished(r, r.Deaths) }},
 		{name: "stamp_dlq of an earlier death", run: func(ctx context.Context, s *Store, r Row) (bool, error) {
 			r.Version -= 2
-			return false, s.MarkDLQPublished(ctx, []Row{r})
+			return false, s.Sweeps().MarkDLQPublished(ctx, []Row{r})
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.MarkDLQPublished(r, r.Deaths+1) }},
 		{name: "claim and what it brings to an end", run: claimCall, model: claimModel},
 	}
@@ -436,7 +436,7 @@ func proveEarly(ctx context.Context, s *Store, r Row, status Status, facts rowmo
 	if facts.Changed {
 		version--
 	}
-	out, err := s.AbsentBeforeRetry(ctx, r.ID, status, version)
+	out, err := s.Outcomes().AbsentBeforeRetry(ctx, r.ID, status, version)
 	if err == nil && !out.Applied {
 		_, err = s.db.Exec(ctx, setFacts, r.ID, nil, r.ChangedAt)
 	}
@@ -454,7 +454,7 @@ func batchEvents() []diffEvent {
 			return rows, err
 		}, model: rowmodel.Model.Claim},
 		{name: "claim_group", batch: func(ctx context.Context, s *Store, _ int) ([]Row, error) {
-			return grouped(ctx, s, sqlClaimGroup, scanWithMail, s.cfg.Lease, s.resendable, []uuid.UUID{}, "", diffLimit)
+			return grouped(ctx, s, sqlClaimGroup, scanWithMail, s.cfg.Lease, s.policies.resendable, []uuid.UUID{}, "", diffLimit)
 		}, model: rowmodel.Model.Claim},
 		{name: "cancel_campaign_group", batch: func(ctx context.Context, s *Store, _ int) ([]Row, error) {
 			return grouped(ctx, s, s.statement(sqlCancelCampaignGroup), scanRow)
@@ -468,13 +468,13 @@ func batchEvents() []diffEvent {
 			return grouped(ctx, s, s.statement(sqlExpireGroup), scanRow)
 		}, model: rowmodel.Model.Expire},
 		{name: "claims of a group, and what they bring to an end", group: func(ctx context.Context, g *BatchingStore, r Row) (bool, error) {
-			return claimRow(ctx, g.Store, g.Claim, r)
+			return claimRow(ctx, g.Attempts, g.Claim, r)
 		}, model: claimModel},
 		{name: "lease_over_batch", batch: func(ctx context.Context, s *Store, limit int) ([]Row, error) {
-			return s.LeaseOver(ctx, limit)
+			return s.Sweeps().LeaseOver(ctx, limit)
 		}, model: rowmodel.Model.LeaseOver},
 		{name: "expire_batch", batch: func(ctx context.Context, s *Store, limit int) ([]Row, error) {
-			return s.Expire(ctx, limit)
+			return s.Sweeps().Expire(ctx, limit)
 		}, model: rowmodel.Model.Expire},
 	}
 }
@@ -485,28 +485,28 @@ func grouped(ctx context.Context, s *Store, sql string, scan pgx.RowToFunc[Row],
 	if err != nil {
 		return nil, err
 	}
-	return s.group(ctx, scan, sql, append([]any{ids(all)}, args...)...)
+	return collect(ctx, s.db, scan, sql, append([]any{ids(all)}, args...)...)
 }
 
 func settleEvents(token uint8) []diffEvent {
 	named := func(name string) string { return fmt.Sprintf("%s with token %d of %d", name, token, diffToken) }
 	transient := func(free bool) diffEvent {
 		return diffEvent{name: named(fmt.Sprintf("transient (free %t)", free)), run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.Transient(ctx, r.ID, int64(token), Refusal{Err: "451", Free: free}))
+			return applied(s.Attempts().Transient(ctx, r.ID, int64(token), Refusal{Err: "451", Free: free}))
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.Transient(r, token, free) }}
 	}
 	return []diffEvent{
 		transient(false),
 		transient(true),
 		{name: named("extend"), run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			left, err := s.Extend(ctx, r.ID, int64(token))
+			left, err := s.Attempts().Extend(ctx, r.ID, int64(token))
 			if errors.Is(err, ErrNotHeld) {
 				return false, nil
 			}
 			return left == s.cfg.Lease, err
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.Extend(r, token) }},
 		{name: named("accepted"), run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.Accepted(ctx, r.ID, int64(token), "250"))
+			return applied(s.Attempts().Accepted(ctx, r.ID, int64(token), "250"))
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) {
 			if to, ok := m.Accepted(r, token); ok {
 				return to, true
@@ -522,7 +522,7 @@ func settleEvents(token uint8) []diffEvent {
 			for i, r := range all {
 				asked[i] = Acceptance{ID: r.ID, Token: int64(token), ProviderID: "250"}
 			}
-			answers, err := s.AcceptEach(ctx, asked)
+			answers, err := s.Attempts().AcceptEach(ctx, asked)
 			var moved []Row
 			for _, a := range answers {
 				if a != nil {
@@ -540,16 +540,16 @@ func settleEvents(token uint8) []diffEvent {
 			return m.AcceptedLate(r, token)
 		}},
 		{name: named("permanent"), run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.Permanent(ctx, r.ID, int64(token), Refusal{Err: "550"}))
+			return applied(s.Attempts().Permanent(ctx, r.ID, int64(token), Refusal{Err: "550"}))
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.Permanent(r, token) }},
 		{name: named("ambiguous"), run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.Ambiguous(ctx, r.ID, int64(token), "no reply"))
+			return applied(s.Attempts().Ambiguous(ctx, r.ID, int64(token), "no reply"))
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.Ambiguous(r, token) }},
 		{name: named("proven_absent"), run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.ProvenAbsent(ctx, r.ID, int64(token)))
+			return applied(s.Outcomes().ProvenAbsent(ctx, r.ID, int64(token)))
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.ProvenAbsent(r, token) }},
 		{name: named("ask_again"), run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			return applied(s.AskAgain(ctx, r.ID, int64(token), time.Hour))
+			return applied(s.Outcomes().AskAgain(ctx, r.ID, int64(token), time.Hour))
 		}, model: func(m rowmodel.Model, r rowmodel.Row) (rowmodel.Row, bool) { return m.AskAgain(r, token) }},
 	}
 }
@@ -557,7 +557,7 @@ func settleEvents(token uint8) []diffEvent {
 func cancelEvents() []diffEvent {
 	cancel := func(name, otherKey string, generation int, model func(rowmodel.Model, rowmodel.Row) (rowmodel.Row, bool)) diffEvent {
 		return diffEvent{name: name, run: func(ctx context.Context, s *Store, r Row) (bool, error) {
-			out, err := s.Cancel(ctx, CancelRequest{
+			out, err := s.Intake().Cancel(ctx, CancelRequest{
 				BookingID: r.BookingID, DedupeKey: r.DedupeKey + otherKey, Generation: generation,
 			})
 			if otherKey != "" {
@@ -584,16 +584,16 @@ func cancelEvents() []diffEvent {
 
 // claimCall is the whole of Store.Claim. Applied means here: the row changed.
 func claimCall(ctx context.Context, s *Store, r Row) (bool, error) {
-	return claimRow(ctx, s, s.Claim, r)
+	return claimRow(ctx, s.Attempts(), s.Attempts().Claim, r)
 }
 
-func claimRow(ctx context.Context, s *Store, claim func(ctx context.Context, id, claimID uuid.UUID) (Claim, error), r Row) (bool, error) {
+func claimRow(ctx context.Context, s Attempts, claim func(ctx context.Context, id, claimID uuid.UUID) (Claim, error), r Row) (bool, error) {
 	c, err := claim(ctx, r.ID, uuid.New())
 	if err != nil {
 		return false, err
 	}
 	switch {
-	case c.Row != nil && (c.Status != Sending || c.Row.Token != r.Token+1 || c.LeaseLeft != s.cfg.Lease):
+	case c.Row != nil && (c.Status != Sending || c.Row.Token != r.Token+1 || c.LeaseLeft != s.lease):
 		return false, fmt.Errorf("won claim is %+v", c)
 	case c.Row == nil && (c.Status.Settled() || c.Status.Waiting() && r.SendAfter != nil) != (c.Wait == 0):
 		return false, fmt.Errorf("refused claim is %+v", c)

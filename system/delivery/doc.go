@@ -3,6 +3,10 @@
 // system/provider. The row is the source of truth; a message or the sweeper only says which
 // row to read.
 //
+// A [Store] has one part for each kind of caller: [Intake], [Requests] and [Campaigns] make and cancel rows, [Attempts]
+// is for workers, [Outcomes] for what is learned later, [Sweeps] for what time brings, and [Resends], [Suppressions],
+// [Erasures], [Incidents] and [Rows] are mostly for operators.
+//
 // # The table
 //
 // W is a waiting row: PENDING, or FAILED after an attempt that failed. Each line is

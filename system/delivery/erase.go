@@ -9,6 +9,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// Erasures removes a person's data from the rows, and notes that it must not come back (erasures.go).
+type Erasures struct{ table }
+
 // sqlRecipients reads the table in pages. An index of the recipients would slow every transition down
 // for a rare command, and would not know the spellings of an address.
 const sqlRecipients = `-- recipients
@@ -50,7 +53,7 @@ type Addressed struct {
 }
 
 // Recipients lists up to limit rows in the order of their ids, after the one given.
-func (s *Store) Recipients(ctx context.Context, after uuid.UUID, limit int) ([]Addressed, error) {
+func (s Erasures) Recipients(ctx context.Context, after uuid.UUID, limit int) ([]Addressed, error) {
 	res, err := s.db.Query(ctx, sqlRecipients, after, limit)
 	if err != nil {
 		return nil, fmt.Errorf("read recipients: %w", err)
@@ -65,7 +68,7 @@ func (s *Store) Recipients(ctx context.Context, after uuid.UUID, limit int) ([]A
 // Erase cancels the rows that are not finished, and removes the recipient, the data, the bytes and the
 // attachments of all but those that are being sent. Attachments stay while a sending to another address
 // needs them. It must run in a transaction ([Store.On]).
-func (s *Store) Erase(ctx context.Context, ids []uuid.UUID) (cancelled, erased int, err error) {
+func (s Erasures) Erase(ctx context.Context, ids []uuid.UUID) (cancelled, erased int, err error) {
 	if _, ok := s.db.(pgx.Tx); !ok {
 		return 0, 0, errors.New("erase: not in a transaction")
 	}

@@ -25,8 +25,8 @@ ON CONFLICT (recipient_hash) DO UPDATE SET erased_at = greatest(e.erased_at, EXC
 
 // NoteErasure records that the canonical addresses and phone numbers are erased now. When it returns, each row of an
 // earlier event is either committed, or will be CANCELLED and empty from the start.
-func (s *Store) NoteErasure(ctx context.Context, recipients []string) error {
-	err := s.atomically(ctx, func(s *Store) error {
+func (s Erasures) NoteErasure(ctx context.Context, recipients []string) error {
+	err := s.atomically(ctx, func(s table) error {
 		if _, err := s.db.Exec(ctx, sqlLockErasures); err != nil {
 			return err
 		}

@@ -68,13 +68,13 @@ func TestEachFinalStateWritesAnEvent(t *testing.T) {
 		want []contract.MailEventType
 	}{
 		"sent": {func(b bench, id uuid.UUID) {
-			must(b.Accepted(b.t.Context(), id, b.claim(id).Token, "p"))(b.t)
+			must(b.Attempts().Accepted(b.t.Context(), id, b.claim(id).Token, "p"))(b.t)
 		}, []contract.MailEventType{contract.EmailSent}},
 		"dead": {func(b bench, id uuid.UUID) {
-			must(b.Permanent(b.t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(b.t)
+			must(b.Attempts().Permanent(b.t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(b.t)
 		}, []contract.MailEventType{contract.EmailFailed}},
 		"failed once, no end": {func(b bench, id uuid.UUID) {
-			must(b.Transient(b.t.Context(), id, b.claim(id).Token, Refusal{Err: "451"}))(b.t)
+			must(b.Attempts().Transient(b.t.Context(), id, b.claim(id).Token, Refusal{Err: "451"}))(b.t)
 		}, []contract.MailEventType{}},
 		"cancelled before the claim, twice": {func(b bench, _ uuid.UUID) {
 			b.cancel("1", 1)
@@ -84,29 +84,29 @@ func TestEachFinalStateWritesAnEvent(t *testing.T) {
 			token := b.claim(id).Token
 			b.cancel("1", 1)
 			require.Empty(b.t, b.told(), "nobody knows yet (TRAP-C2-6)")
-			must(b.Accepted(b.t.Context(), id, token, "p"))(b.t)
+			must(b.Attempts().Accepted(b.t.Context(), id, token, "p"))(b.t)
 			b.cancel("1", 1)
 		}, []contract.MailEventType{contract.EmailCancelTooLate}},
 		"cancelled while sent, then refused": {func(b bench, id uuid.UUID) {
 			token := b.claim(id).Token
 			b.cancel("1", 1)
-			must(b.Transient(b.t.Context(), id, token, Refusal{Err: "451"}))(b.t)
+			must(b.Attempts().Transient(b.t.Context(), id, token, Refusal{Err: "451"}))(b.t)
 		}, []contract.MailEventType{contract.EmailCancelled}},
 		"cancelled after it was sent, twice": {func(b bench, id uuid.UUID) {
-			must(b.Accepted(b.t.Context(), id, b.claim(id).Token, "p"))(b.t)
+			must(b.Attempts().Accepted(b.t.Context(), id, b.claim(id).Token, "p"))(b.t)
 			b.cancel("1", 1)
 			b.cancel("1", 1)
 		}, []contract.MailEventType{contract.EmailSent, contract.EmailCancelTooLate}},
 		"expired, then cancelled, twice": {func(b bench, id uuid.UUID) {
 			b.exec(`UPDATE notifications SET expires_at = clock_timestamp() WHERE id = $1`, id)
-			must(b.Expire(b.t.Context(), 1))(b.t)
+			must(b.Sweeps().Expire(b.t.Context(), 1))(b.t)
 			b.cancel("1", 1)
 			b.cancel("1", 1)
 		}, []contract.MailEventType{contract.EmailFailed, contract.EmailCancelled}},
 		"dead, replayed, sent": {func(b bench, id uuid.UUID) {
-			must(b.Permanent(b.t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(b.t)
-			must(b.Replay(b.t.Context(), id, 1))(b.t)
-			must(b.Accepted(b.t.Context(), id, b.claim(id).Token, "p"))(b.t)
+			must(b.Attempts().Permanent(b.t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(b.t)
+			must(b.Resends().Replay(b.t.Context(), id, 1))(b.t)
+			must(b.Attempts().Accepted(b.t.Context(), id, b.claim(id).Token, "p"))(b.t)
 		}, []contract.MailEventType{contract.EmailFailed, contract.EmailFailed, contract.EmailSent}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -141,7 +141,7 @@ func TestNoEventWithoutItsTransition(t *testing.T) {
 	id := b.ticket("1")
 	token := b.claim(id).Token
 	tx := b.begin()
-	must(b.On(tx).Accepted(t.Context(), id, token, "p"))(t)
+	must(b.On(tx).Attempts().Accepted(t.Context(), id, token, "p"))(t)
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Empty(t, b.told())
 	require.Equal(t, Sending, b.get(id).Status)
@@ -154,7 +154,7 @@ func TestCampaignEmailsWriteNoEvents(t *testing.T) {
 	row := ticket("1")
 	row.BookingID, row.Type = "", contract.Marketing
 	id := b.insert(row)[0].ID
-	must(b.Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
+	must(b.Attempts().Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
 	require.Empty(t, b.told())
 }
 
@@ -168,7 +168,7 @@ func TestTopicMustBeOne(t *testing.T) {
 func (b bench) sendAgain(key string) (Row, error) {
 	b.t.Helper()
 	tx := b.begin()
-	row, err := b.On(tx).SendAgain(b.t.Context(), key)
+	row, err := b.On(tx).Resends().SendAgain(b.t.Context(), key)
 	if err != nil {
 		require.NoError(b.t, tx.Rollback(b.t.Context()))
 		return row, err
@@ -189,7 +189,7 @@ func TestSendAgain(t *testing.T) {
 		require.Contains(t, r.Reason, why)
 	}
 	refused("ticket:1", "still on its way")
-	must(b.Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
+	must(b.Attempts().Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
 
 	again, err := b.sendAgain("ticket:1")
 	require.NoError(t, err)
@@ -201,7 +201,7 @@ func TestSendAgain(t *testing.T) {
 	refused("ticket:1", "second sending is still on its way")
 	refused("ticket:1:resend:1", "second sending itself")
 
-	must(b.Accepted(t.Context(), again.ID, b.claim(again.ID).Token, "p2"))(t)
+	must(b.Attempts().Accepted(t.Context(), again.ID, b.claim(again.ID).Token, "p2"))(t)
 	second, err := b.sendAgain("ticket:1")
 	require.NoError(t, err)
 	require.Equal(t, "ticket:1:resend:2", second.DedupeKey)
@@ -212,7 +212,7 @@ func TestSendAgain(t *testing.T) {
 
 	_, err = b.sendAgain("nobody")
 	require.ErrorIs(t, err, ErrNoRow)
-	_, err = b.SendAgain(t.Context(), "ticket:1")
+	_, err = b.Resends().SendAgain(t.Context(), "ticket:1")
 	require.ErrorContains(t, err, "not in a transaction")
 }
 
@@ -222,13 +222,13 @@ func TestSendAgainAgainstACancel(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	id := b.ticket("1")
-	must(b.Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
+	must(b.Attempts().Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
 	tx := b.begin()
-	again, err := b.On(tx).SendAgain(t.Context(), "ticket:1")
+	again, err := b.On(tx).Resends().SendAgain(t.Context(), "ticket:1")
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := b.Cancel(t.Context(), cancelOf("1", 1))
+		_, err := b.Intake().Cancel(t.Context(), cancelOf("1", 1))
 		done <- err
 	}()
 	b.waitsForLock(1)
@@ -242,15 +242,15 @@ func TestDeadRowsByFilter(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	for _, booking := range []string{"1", "2", "3"} {
 		id := b.ticket(booking)
-		must(b.Permanent(t.Context(), id, b.claim(id).Token, Refusal{Err: "550 No such User " + booking}))(t)
+		must(b.Attempts().Permanent(t.Context(), id, b.claim(id).Token, Refusal{Err: "550 No such User " + booking}))(t)
 	}
 	began, err := b.Now(t.Context())
 	require.NoError(t, err)
 	late := b.ticket("4")
-	must(b.Permanent(t.Context(), late, b.claim(late).Token, Refusal{Err: "550"}))(t)
+	must(b.Attempts().Permanent(t.Context(), late, b.claim(late).Token, Refusal{Err: "550"}))(t)
 	keys := func(f DeadFilter) []string {
 		t.Helper()
-		rows, err := b.DeadWhere(t.Context(), f, After{}, 10)
+		rows, err := b.Rows().DeadWhere(t.Context(), f, After{}, 10)
 		require.NoError(t, err)
 		out := []string{}
 		for _, r := range rows {
@@ -264,7 +264,7 @@ func TestDeadRowsByFilter(t *testing.T) {
 	require.Equal(t, []string{"ticket:4"}, keys(DeadFilter{DedupeKey: "ticket:4"}))
 	require.Empty(t, keys(DeadFilter{Type: string(contract.Marketing)}))
 	require.Empty(t, keys(DeadFilter{OlderThan: time.Hour}))
-	require.Len(t, must(b.ByIDs(t.Context(), []uuid.UUID{late, uuid.New()}))(t), 1)
+	require.Len(t, must(b.Rows().ByIDs(t.Context(), []uuid.UUID{late, uuid.New()}))(t), 1)
 }
 
 func TestMailEventsAreChecked(t *testing.T) {
@@ -283,13 +283,13 @@ func TestABounceWritesOneEvent(t *testing.T) {
 	t.Parallel()
 	b := eventsBench(t, AtLeastOnce)
 	id := b.ticket("b1")
-	require.NoError(t, b.Bounced(t.Context(), "ticket:b1"))
+	require.NoError(t, b.Outcomes().Bounced(t.Context(), "ticket:b1"))
 	require.Empty(t, b.told(), "it was not sent")
-	must(b.Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
+	must(b.Attempts().Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
 	for range 3 {
-		require.NoError(t, b.Bounced(t.Context(), "ticket:b1"))
+		require.NoError(t, b.Outcomes().Bounced(t.Context(), "ticket:b1"))
 	}
-	require.NoError(t, b.Bounced(t.Context(), "ticket:other"))
+	require.NoError(t, b.Outcomes().Bounced(t.Context(), "ticket:other"))
 	require.Equal(t, []contract.MailEventType{contract.EmailSent, contract.EmailBounced}, b.told())
 	events := b.events()
 	require.Equal(t, events[0].Version, events[1].Version, "the row did not move")
@@ -301,9 +301,9 @@ func TestSendAgainReportsItsCopyAsOpen(t *testing.T) {
 	t.Parallel()
 	b := eventsBench(t, AtLeastOnce)
 	id := b.ticket("1")
-	must(b.Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
+	must(b.Attempts().Accepted(t.Context(), id, b.claim(id).Token, "p"))(t)
 	again := must(b.sendAgain("ticket:1"))(t)
-	must(b.Accepted(t.Context(), again.ID, b.claim(again.ID).Token, "p2"))(t)
+	must(b.Attempts().Accepted(t.Context(), again.ID, b.claim(again.ID).Token, "p2"))(t)
 
 	require.Equal(t, []contract.MailEventType{contract.EmailSent, contract.EmailFailed, contract.EmailSent}, b.told())
 	events := b.events()

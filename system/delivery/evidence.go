@@ -20,7 +20,7 @@ const DotWindow = 3 * time.Second
 const (
 	// maxEvidenceWait is how long after its row's last change an email is tried again at the latest.
 	maxEvidenceWait = 5 * time.Minute
-	// The bounds of [Store.evidenceStep]. The reader has a round every second, and a dead reader must release the retry.
+	// The bounds of [timers.evidenceStep]. The reader has a round every second, and a dead reader must release the retry.
 	minEvidenceStep = 5 * time.Second
 	maxEvidenceStep = time.Minute
 )
@@ -72,13 +72,13 @@ WHERE n.id = ANY(ARRAY(
   FOR NO KEY UPDATE SKIP LOCKED))
 RETURNING ` + columns
 
-// AbsentBeforeRetry is [Store.ProvenAbsent] for an email that is FAILED or SENDING: the email is due at once. status and
+// AbsentBeforeRetry is [Outcomes.ProvenAbsent] for an email that is FAILED or SENDING: the email is due at once. status and
 // version are the row's when the proof was made. For a SENDING row, the proof must cover [DotWindow] after the row's
 // last change, and must count each open transaction as a doubt.
 //
 // It grants no further attempt, so an email whose every session breaks uses up its attempts. It is refused, with Applied
 // false, for a row that has changed or has no attempt left, and for the claim of an earlier release.
-func (s *Store) AbsentBeforeRetry(ctx context.Context, id uuid.UUID, status Status, version int64) (Outcome, error) {
+func (s Outcomes) AbsentBeforeRetry(ctx context.Context, id uuid.UUID, status Status, version int64) (Outcome, error) {
 	sql := sqlAbsentFailed
 	args := []any{id, version}
 	if status == Sending {
@@ -93,31 +93,31 @@ func (s *Store) AbsentBeforeRetry(ctx context.Context, id uuid.UUID, status Stat
 // it has changed. The reader repeats the call in each round: a retry stays at most a minute ahead, and comes at most
 // five minutes after the attempt. Only a retry that could cause a duplicate waits, and none of an urgent email or of
 // an email that would expire.
-func (s *Store) AwaitEvidence(ctx context.Context, ids []uuid.UUID) ([]Row, error) {
+func (s Outcomes) AwaitEvidence(ctx context.Context, ids []uuid.UUID) ([]Row, error) {
 	limit := maxEvidenceWait - s.evidencePoll()
-	return s.rows(ctx, sqlAwaitEvidence, binary(ids), s.cfg.typesWith(AtLeastOnce), s.evidenceStep(), limit)
+	return s.rows(ctx, sqlAwaitEvidence, binary(ids), s.atLeastOnce, s.evidenceStep(), limit)
 }
 
-// evidenceStep is how far [Store.AwaitEvidence] puts a retry off: as far as the email would wait without it.
-func (s *Store) evidenceStep() time.Duration {
-	firstDelays := s.cfg.RetryDelays[:min(2, len(s.cfg.RetryDelays))]
-	longest := slices.Max(append([]time.Duration{s.cfg.Lease, minEvidenceStep}, firstDelays...))
+// evidenceStep is how far [Outcomes.AwaitEvidence] puts a retry off: as far as the email would wait without it.
+func (s timers) evidenceStep() time.Duration {
+	firstDelays := s.retryDelays[:min(2, len(s.retryDelays))]
+	longest := slices.Max(append([]time.Duration{s.lease, minEvidenceStep}, firstDelays...))
 	return min(longest, maxEvidenceStep)
 }
 
 // evidencePoll is the wait of a refused claim while its row awaits evidence. With the whole wait, the message would be
 // rounded up to the next retry queue, and outlast a dead reader by almost two minutes.
-func (s *Store) evidencePoll() time.Duration {
-	if len(s.cfg.RetryDelays) == 0 {
+func (s timers) evidencePoll() time.Duration {
+	if len(s.retryDelays) == 0 {
 		return minEvidenceStep
 	}
-	return min(s.cfg.RetryDelays[0], maxEvidenceStep)
+	return min(s.retryDelays[0], maxEvidenceStep)
 }
 
-// mayAwaitEvidence reports a row whose remaining wait [Store.AwaitEvidence] may have set.
-func (s *Store) mayAwaitEvidence(row Row, wait time.Duration) bool {
+// mayAwaitEvidence reports a row whose remaining wait [Outcomes.AwaitEvidence] may have set.
+func (s timers) mayAwaitEvidence(row Row, wait time.Duration) bool {
 	if row.Status == Sending {
-		return row.LockedUntil.Sub(row.ChangedAt) > s.cfg.Lease && wait <= maxEvidenceStep
+		return row.LockedUntil.Sub(row.ChangedAt) > s.lease && wait <= maxEvidenceStep
 	}
 	return row.Status == Failed && row.Unresolved > 0 && wait <= maxEvidenceStep
 }

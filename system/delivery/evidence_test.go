@@ -65,9 +65,9 @@ func TestRetryAfterAnUnknownOutcomeWaitsForEvidence(t *testing.T) {
 			must(b.pool.Exec(t.Context(), c.sql))(t)
 			var out Outcome
 			if c.refused {
-				out = must(store.Transient(t.Context(), row.ID, row.Token, Refusal{Err: "451"}))(t)
+				out = must(store.Attempts().Transient(t.Context(), row.ID, row.Token, Refusal{Err: "451"}))(t)
 			} else {
-				out = must(store.Ambiguous(t.Context(), row.ID, row.Token, "no reply"))(t)
+				out = must(store.Attempts().Ambiguous(t.Context(), row.ID, row.Token, "no reply"))(t)
 			}
 			require.Equal(t, Failed, out.Row.Status)
 			require.Equal(t, c.want, out.Wait)
@@ -79,7 +79,7 @@ func TestRetryAfterAnUnknownOutcomeWaitsForEvidence(t *testing.T) {
 func (b bench) interrupted(status Status) Row {
 	row := b.claim(b.ticket("42"))
 	if status == Failed {
-		must(b.Ambiguous(b.t.Context(), row.ID, row.Token, "no reply"))(b.t)
+		must(b.Attempts().Ambiguous(b.t.Context(), row.ID, row.Token, "no reply"))(b.t)
 	}
 	b.exec(`UPDATE notifications SET changed_at = now() - interval '1 minute',
 	  locked_until = CASE WHEN status = 'SENDING' THEN now() + interval '10 s' END,
@@ -108,13 +108,13 @@ func TestOnlyAClaimUnderTheDotRuleIsTakenFromItsLease(t *testing.T) {
 	for _, isEarlierRelease := range []bool{true, false, true, true, false} {
 		b.leaseRunsOut(id)
 		if isEarlierRelease {
-			must(b.one(t.Context(), earlierClaim, id, testLease, b.resendable, uuid.New(), "", 1))(t)
+			must(b.one(t.Context(), earlierClaim, id, testLease, b.policies.resendable, uuid.New(), "", 1))(t)
 			b.leaseRuns(id)
 		} else {
 			b.claim(id)
 		}
 		b.exec(`UPDATE notifications SET changed_at = now() - interval '1 minute'`)
-		out := must(b.AbsentBeforeRetry(t.Context(), id, Sending, b.get(id).Version))(t)
+		out := must(b.Outcomes().AbsentBeforeRetry(t.Context(), id, Sending, b.get(id).Version))(t)
 		require.Equal(t, !isEarlierRelease, out.Applied)
 	}
 }
@@ -123,7 +123,7 @@ func TestEitherTheWorkerOrTheReaderWins(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(bench, Row){
 		"the worker extends its lease": func(b bench, r Row) {
-			must(b.Extend(t.Context(), r.ID, r.Token))(b.t)
+			must(b.Attempts().Extend(t.Context(), r.ID, r.Token))(b.t)
 			b.exec(`UPDATE notifications SET changed_at = $1`, r.ChangedAt)
 		},
 		"the worker goes to the backup": func(b bench, r Row) { b.switchTo(r, "backup") },
@@ -134,14 +134,14 @@ func TestEitherTheWorkerOrTheReaderWins(t *testing.T) {
 			b := newBench(t, AtMostOnce)
 			row := b.interrupted(Sending)
 			change(b, row)
-			require.False(t, must(b.AbsentBeforeRetry(t.Context(), row.ID, Sending, row.Version))(t).Applied)
+			require.False(t, must(b.Outcomes().AbsentBeforeRetry(t.Context(), row.ID, Sending, row.Version))(t).Applied)
 		})
 	}
 
 	b := newBench(t, AtMostOnce)
 	row := b.interrupted(Sending)
-	require.True(t, must(b.AbsentBeforeRetry(t.Context(), row.ID, Sending, row.Version))(t).Applied)
-	_, err := b.Extend(t.Context(), row.ID, row.Token)
+	require.True(t, must(b.Outcomes().AbsentBeforeRetry(t.Context(), row.ID, Sending, row.Version))(t).Applied)
+	_, err := b.Attempts().Extend(t.Context(), row.ID, row.Token)
 	require.ErrorIs(t, err, ErrNotHeld)
 	require.Equal(t, 1, b.number(`SELECT count(*) FROM failed_attempts WHERE outcome = 'interrupted'`))
 	require.Equal(t, 1, b.claim(row.ID).Unresolved)
@@ -169,7 +169,7 @@ func TestWhichRetriesAwaitEvidence(t *testing.T) {
 				b := newBench(t, AtLeastOnce).withDefaultTimes(cmp.Or(c.policy, AtLeastOnce))
 				before := b.interrupted(status)
 				b.exec(`UPDATE notifications SET ` + cmp.Or(c.set, `type = type`))
-				held := must(b.AwaitEvidence(t.Context(), []uuid.UUID{before.ID}))(t)
+				held := must(b.Outcomes().AwaitEvidence(t.Context(), []uuid.UUID{before.ID}))(t)
 				if !c.waits {
 					require.Empty(t, held)
 					return
@@ -191,7 +191,7 @@ func TestARetryAwaitsEvidenceForFiveMinutesAtMost(t *testing.T) {
 	b := newBench(t, AtLeastOnce).withDefaultTimes(AtLeastOnce)
 	id := b.interrupted(Failed).ID
 	b.exec(`UPDATE notifications SET changed_at = now() - interval '230.001 s'`)
-	held := must(b.AwaitEvidence(t.Context(), []uuid.UUID{id}))(t)
+	held := must(b.Outcomes().AwaitEvidence(t.Context(), []uuid.UUID{id}))(t)
 	require.Len(t, held, 1)
 	lastPoll := 10 * time.Second
 	require.Equal(t, 5*time.Minute, held[0].NextAttemptAt.Sub(held[0].ChangedAt)+lastPoll)

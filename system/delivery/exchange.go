@@ -36,7 +36,7 @@ func WithRoom(ctx context.Context, room func()) context.Context {
 	return context.WithValue(ctx, roomKey{}, room)
 }
 
-func (s *Store) change(ctx context.Context, q change) (a changeResult, err error) {
+func (s Attempts) change(ctx context.Context, q change) (a changeResult, err error) {
 	if q.claim != nil {
 		a.claim, err = s.Claim(ctx, q.claim.id, q.claim.claimID)
 	} else {
@@ -46,7 +46,7 @@ func (s *Store) change(ctx context.Context, q change) (a changeResult, err error
 }
 
 // changes answers in order, with nil for a row that needs its single statement.
-func (s *Store) changes(ctx context.Context, asked []change) ([]*changeResult, error) {
+func (s Attempts) changes(ctx context.Context, asked []change) ([]*changeResult, error) {
 	var claims []claiming
 	var accepts []Acceptance
 	for _, q := range asked {
@@ -78,7 +78,7 @@ func (s *Store) changes(ctx context.Context, asked []change) ([]*changeResult, e
 }
 
 // exchange is accepted_group and claim_group in one transaction and one round trip.
-func (s *Store) exchange(ctx context.Context, accepts []Acceptance, claims []claiming) (outcomes []*Outcome, won []*Claim, err error) {
+func (s Attempts) exchange(ctx context.Context, accepts []Acceptance, claims []claiming) (outcomes []*Outcome, won []*Claim, err error) {
 	pool, pipelines := s.db.(interface {
 		SendBatch(context.Context, *pgx.Batch) pgx.BatchResults
 	})

@@ -25,7 +25,7 @@ func TestNoClaimOvertakesAnOutcome(t *testing.T) {
 	for i := range ids {
 		ids[i] = b.ticket(fmt.Sprint(i))
 	}
-	g, places := NewBatchingStore(b.Store, time.Minute, manyWorkers), make(chan struct{}, manyWorkers)
+	g, places := NewBatchingStore(b.Store.Attempts(), time.Minute, manyWorkers), make(chan struct{}, manyWorkers)
 	var workers errgroup.Group
 	for _, id := range ids {
 		places <- struct{}{}

@@ -44,7 +44,7 @@ func TestTakeoverWaitsAfterFailover(t *testing.T) {
 	require.Positive(t, c.Wait)
 	require.LessOrEqual(t, c.Wait, lease)
 	s.exec(`UPDATE server_timeline SET since = now() - interval '1 hour'`)
-	second := *must(s.Claim(t.Context(), id, uuid.New()))(t).Row
+	second := *must(s.Attempts().Claim(t.Context(), id, uuid.New()))(t).Row
 	require.Equal(t, token+1, second.Token)
 	s.leaseRunsOut(id)
 
@@ -54,7 +54,7 @@ func TestTakeoverWaitsAfterFailover(t *testing.T) {
 	s.awaitTrue(`SELECT pg_stat_get_bgwriter_stat_reset_time() > $1`, second.ChangedAt)
 	s.awaitTrue(`SELECT pg_postmaster_start_time() < $1`, second.ChangedAt)
 	require.Positive(t, s.refusedClaim(id).Wait)
-	require.Equal(t, Sent, must(s.Accepted(t.Context(), id, second.Token, "p"))(t).Row.Status)
+	require.Equal(t, Sent, must(s.Attempts().Accepted(t.Context(), id, second.Token, "p"))(t).Row.Status)
 }
 
 // awaitTrue waits until a query returns true. A server that starts answers nothing.

@@ -67,10 +67,3 @@ func (r *committingRows) Close() {
 }
 
 func (r *committingRows) Err() error { return cmp.Or(r.Rows.Err(), r.commitErr) }
-
-// Impatiently is the same store on db. Its batches neither wait for locks, nor search for the locked items.
-func (s *Store) Impatiently(db Impatient) *Store {
-	impatient := *s
-	impatient.db = db
-	return &impatient
-}

@@ -7,6 +7,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// Incidents stores alerts.
+type Incidents struct{ table }
+
 // Incident is a row of table alerts. The same kind, key and occurrence make one alert.
 type Incident struct {
 	Kind, Key, Occurrence, Details string
@@ -19,13 +22,13 @@ type Incident struct {
 // RaiseIncident records that a person must look at something, and reports whether that is
 // new: the same kind, key and incident make one alert. It does not record mail-unknown while a healthy
 // reader of Postfix's log may still decide the email.
-func (s *Store) RaiseIncident(ctx context.Context, kind, key, incident, details string) (bool, error) {
+func (s Incidents) RaiseIncident(ctx context.Context, kind, key, incident, details string) (bool, error) {
 	fresh, err := s.RaiseIncidents(ctx, []Incident{{Kind: kind, Key: key, Occurrence: incident, Details: details}})
 	return len(fresh) == 1, err
 }
 
-// RaiseIncidents is [Store.RaiseIncident] for several alerts in one statement. It returns those that are new.
-func (s *Store) RaiseIncidents(ctx context.Context, all []Incident) ([]Incident, error) {
+// RaiseIncidents is [Incidents.RaiseIncident] for several alerts in one statement. It returns those that are new.
+func (s Incidents) RaiseIncidents(ctx context.Context, all []Incident) ([]Incident, error) {
 	if len(all) == 0 {
 		return nil, nil
 	}

@@ -53,7 +53,7 @@ func ticket(booking string) NewRow {
 
 func (b bench) insert(rows ...NewRow) []Inserted {
 	b.t.Helper()
-	out, err := b.Insert(b.t.Context(), rows)
+	out, err := b.Intake().Insert(b.t.Context(), rows)
 	require.NoError(b.t, err)
 	return out
 }
@@ -65,7 +65,7 @@ func (b bench) ticket(booking string) uuid.UUID {
 
 func (b bench) claim(id uuid.UUID) Row {
 	b.t.Helper()
-	c, err := b.Claim(b.t.Context(), id, uuid.New())
+	c, err := b.Attempts().Claim(b.t.Context(), id, uuid.New())
 	require.NoError(b.t, err)
 	require.NotNil(b.t, c.Row, "claim refused: %s, wait %s", c.Status, c.Wait)
 	b.leaseRuns(id)
@@ -74,7 +74,7 @@ func (b bench) claim(id uuid.UUID) Row {
 
 func (b bench) refusedClaim(id uuid.UUID) Claim {
 	b.t.Helper()
-	c, err := b.Claim(b.t.Context(), id, uuid.New())
+	c, err := b.Attempts().Claim(b.t.Context(), id, uuid.New())
 	require.NoError(b.t, err)
 	require.Nil(b.t, c.Row, "claim won")
 	return c
@@ -110,7 +110,7 @@ func (b bench) get(id uuid.UUID) Row {
 
 func (b bench) cancel(booking string, generation int) Cancelling {
 	b.t.Helper()
-	c, err := b.Cancel(b.t.Context(), cancelOf(booking, generation))
+	c, err := b.Intake().Cancel(b.t.Context(), cancelOf(booking, generation))
 	require.NoError(b.t, err)
 	return c
 }
@@ -164,7 +164,7 @@ func TestLabClaim(t *testing.T) {
 		want = append(want, b.ticket(booking))
 	}
 	claim := func(tx pgx.Tx, ids []uuid.UUID) []uuid.UUID {
-		claims, err := b.On(tx).ClaimEach(t.Context(), ids, uuid.New())
+		claims, err := b.On(tx).Attempts().ClaimEach(t.Context(), ids, uuid.New())
 		require.NoError(t, err)
 		var got []uuid.UUID
 		for _, c := range claims {
@@ -203,10 +203,10 @@ func TestLabFence(t *testing.T) {
 	b.leaseRunsOut(id)
 	second := b.claim(id)
 	before := b.get(id)
-	require.False(t, must(b.Transient(t.Context(), id, first.Token, Refusal{Err: "451"}))(t).Applied)
+	require.False(t, must(b.Attempts().Transient(t.Context(), id, first.Token, Refusal{Err: "451"}))(t).Applied)
 	require.Equal(t, before, b.get(id), "an old token changed the row")
-	require.True(t, must(b.Accepted(t.Context(), id, first.Token, "first"))(t).Flagged, "a 250 is never thrown away")
-	out := must(b.Transient(t.Context(), id, second.Token, Refusal{Err: "451"}))(t)
+	require.True(t, must(b.Attempts().Accepted(t.Context(), id, first.Token, "first"))(t).Flagged, "a 250 is never thrown away")
+	out := must(b.Attempts().Transient(t.Context(), id, second.Token, Refusal{Err: "451"}))(t)
 	require.True(t, out.Applied)
 	require.Equal(t, Sent, out.Row.Status)
 	require.Equal(t, "first", *out.Row.ProviderMsgID)
@@ -218,7 +218,7 @@ func TestLabABCommit(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	tx := b.begin()
-	a := must(b.On(tx).Insert(t.Context(), []NewRow{ticket("42")}))(t)
+	a := must(b.On(tx).Intake().Insert(t.Context(), []NewRow{ticket("42")}))(t)
 	require.True(t, a[0].New)
 	other := b.insertInBackground(ticket("42"))
 	b.waitsForLock(1)
@@ -233,7 +233,7 @@ func TestLabABRollback(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	tx := b.begin()
-	a := must(b.On(tx).Insert(t.Context(), []NewRow{ticket("42")}))(t)
+	a := must(b.On(tx).Intake().Insert(t.Context(), []NewRow{ticket("42")}))(t)
 	other := b.insertInBackground(ticket("42"))
 	b.waitsForLock(1)
 	require.NoError(t, tx.Rollback(t.Context()))
@@ -246,7 +246,7 @@ func (b bench) insertInBackground(r NewRow) <-chan Inserted {
 	out := make(chan Inserted, 1)
 	go func() {
 		defer close(out)
-		got, err := b.Insert(b.t.Context(), []NewRow{r})
+		got, err := b.Intake().Insert(b.t.Context(), []NewRow{r})
 		if assert.NoError(b.t, err) {
 			out <- got[0]
 		}
@@ -267,7 +267,7 @@ func TestLabE1E2E3(t *testing.T) {
 	require.Equal(t, Inserted{ID: e1.ID, Status: Pending}, e2)
 	require.True(t, e2.NeedsMessage(), "nothing was published yet")
 
-	require.NoError(t, b.MarkPublished(t.Context(), []uuid.UUID{e1.ID}))
+	require.NoError(t, b.Intake().MarkPublished(t.Context(), []uuid.UUID{e1.ID}))
 	again := ticket("42")
 	again.EventID = "another event"
 	e3 := b.insert(again)[0]
@@ -313,10 +313,10 @@ func TestInsertRefusesWhatHasNoKey(t *testing.T) {
 	} {
 		bad := ticket("42")
 		spoil(&bad)
-		_, err := b.Insert(t.Context(), []NewRow{ticket("41"), bad})
+		_, err := b.Intake().Insert(t.Context(), []NewRow{ticket("41"), bad})
 		require.ErrorContains(t, err, name)
 	}
-	rows := must(b.DeadWhere(t.Context(), DeadFilter{}, After{}, 1))(t)
+	rows := must(b.Rows().DeadWhere(t.Context(), DeadFilter{}, After{}, 1))(t)
 	require.Empty(t, rows)
 }
 
@@ -326,7 +326,7 @@ func TestLabFour(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	pending, sending, sent := b.ticket("pending"), b.ticket("sending"), b.ticket("sent")
 	b.claim(sending)
-	must(b.Accepted(t.Context(), sent, b.claim(sent).Token, "p"))(t)
+	must(b.Attempts().Accepted(t.Context(), sent, b.claim(sent).Token, "p"))(t)
 
 	c := b.cancel("pending", 1)
 	require.True(t, c.Changed)
@@ -363,7 +363,7 @@ func TestLabPoison(t *testing.T) {
 	for _, key := range []string{"ticket:42", "reminder:42"} {
 		req := cancelOf("42", 1)
 		req.DedupeKey = key
-		require.True(t, must(b.Cancel(t.Context(), req))(t).Tombstone, key)
+		require.True(t, must(b.Intake().Cancel(t.Context(), req))(t).Tombstone, key)
 	}
 	// With the event's id on both, the second violates notifications_event_id.
 	_, err := b.pool.Exec(t.Context(), `UPDATE notifications SET event_id = 'the cancel'`)
@@ -387,11 +387,11 @@ func TestLabC2(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	id := b.ticket("42")
 	tx := b.begin()
-	require.NotNil(t, must(b.On(tx).Claim(t.Context(), id, uuid.New()))(t).Row)
+	require.NotNil(t, must(b.On(tx).Attempts().Claim(t.Context(), id, uuid.New()))(t).Row)
 	done := make(chan Cancelling, 1)
 	go func() {
 		defer close(done)
-		c, err := b.Cancel(t.Context(), cancelOf("42", 1))
+		c, err := b.Intake().Cancel(t.Context(), cancelOf("42", 1))
 		if assert.NoError(t, err) {
 			done <- c
 		}
@@ -409,11 +409,11 @@ func TestLabC3(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	id := b.ticket("42")
 	tx := b.begin()
-	require.Equal(t, Cancelled, must(b.On(tx).Cancel(t.Context(), cancelOf("42", 1)))(t).Row.Status)
+	require.Equal(t, Cancelled, must(b.On(tx).Intake().Cancel(t.Context(), cancelOf("42", 1)))(t).Row.Status)
 	done := make(chan Claim, 1)
 	go func() {
 		defer close(done)
-		c, err := b.Claim(t.Context(), id, uuid.New())
+		c, err := b.Attempts().Claim(t.Context(), id, uuid.New())
 		if assert.NoError(t, err) {
 			done <- c
 		}

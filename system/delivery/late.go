@@ -22,17 +22,17 @@ SELECT ` + columns + ` FROM notifications n
 WHERE ` + among + `
   AND n.generation <= (SELECT c.generation FROM cancelled_bookings c WHERE c.booking_id = n.booking_id)`
 
-// InsertUnlessCancelled is [Store.Insert], and cancels each new row whose booking was cancelled
+// InsertUnlessCancelled is [Intake.Insert], and cancels each new row whose booking was cancelled
 // before, in one transaction.
-func (s *Store) InsertUnlessCancelled(ctx context.Context, rows []NewRow) (out []Inserted, err error) {
-	err = s.atomically(ctx, func(s *Store) error {
-		out, err = s.insertUnlessCancelled(ctx, rows)
+func (s Intake) InsertUnlessCancelled(ctx context.Context, rows []NewRow) (out []Inserted, err error) {
+	err = s.atomically(ctx, func(tx table) error {
+		out, err = s.on(tx).insertUnlessCancelled(ctx, rows)
 		return err
 	})
 	return out, err
 }
 
-func (s *Store) insertUnlessCancelled(ctx context.Context, rows []NewRow) ([]Inserted, error) {
+func (s Intake) insertUnlessCancelled(ctx context.Context, rows []NewRow) ([]Inserted, error) {
 	var bookings []string
 	for _, r := range rows {
 		if r.BookingID != "" {

@@ -19,7 +19,7 @@ func TestTicketsDoNotDependOnTheStatementOfOthers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, first := NewLowLatencyStore(&Store{}, time.Minute), uuid.New()
+				g, first := NewLowLatencyStore(Attempts{}, time.Minute), uuid.New()
 				g.changes.several = func(context.Context, []change) ([]*changeResult, error) { return nil, errors.New("connection reset") }
 				g.changes.one = func(_ context.Context, q change) (changeResult, error) {
 					if q.id() == first {

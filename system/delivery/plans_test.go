@@ -60,7 +60,7 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 				Recipient: "a@example.com", Payload: []byte(`{}`), Generation: 1,
 			})
 		}
-		found, err := b.Insert(t.Context(), rows)
+		found, err := b.Intake().Insert(t.Context(), rows)
 		require.NoError(t, err)
 		ids := make([]uuid.UUID, len(found))
 		for i, f := range found {
@@ -77,13 +77,13 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 		const soFar = `SELECT sum(pg_stat_get_xact_tuples_returned(oid)) - $1 FROM pg_class WHERE relname LIKE 'notification%'`
 		require.NoError(t, tx.QueryRow(t.Context(), soFar, 0).Scan(&read))
 		s := New(session, testConfig(AtMostOnce)).On(tx)
-		require.NoError(t, s.MarkWaiting(t.Context(), ids[:1]))
-		require.NoError(t, s.MarkPublished(t.Context(), ids))
+		require.NoError(t, s.Intake().MarkWaiting(t.Context(), ids[:1]))
+		require.NoError(t, s.Intake().MarkPublished(t.Context(), ids))
 		asked := make([]claiming, len(ids))
 		for i, id := range ids {
 			asked[i] = claiming{id: id, claimID: uuid.New()}
 		}
-		claims, err := s.claimGroup(t.Context(), asked)
+		claims, err := s.Attempts().claimGroup(t.Context(), asked)
 		require.NoError(t, err)
 		stores, accepts := make([]storing, len(ids)), make([]Acceptance, len(ids))
 		for i, c := range claims {
@@ -92,9 +92,9 @@ func readAfterGrowth(t *testing.T, steady bool, finished int) (read int) {
 			stores[i] = storing{id: ids[i], token: c.Token, mail: []byte("mail")}
 			accepts[i] = Acceptance{ID: ids[i], Token: c.Token, ProviderID: "250"}
 		}
-		_, err = s.storeGroup(t.Context(), stores)
+		_, err = s.Attempts().storeGroup(t.Context(), stores)
 		require.NoError(t, err)
-		_, err = s.AcceptEach(t.Context(), accepts)
+		_, err = s.Attempts().AcceptEach(t.Context(), accepts)
 		require.NoError(t, err)
 		require.NoError(t, tx.QueryRow(t.Context(), soFar, read).Scan(&read))
 	}
@@ -148,9 +148,9 @@ func TestPlansOfABatchAreGoodAfterGrowth(t *testing.T) {
 			const soFar = `SELECT sum(pg_stat_get_xact_tuples_returned(oid)) - $1 FROM pg_class WHERE relname ~ '^(notification|cancel)'`
 			require.NoError(t, tx.QueryRow(t.Context(), soFar, 0).Scan(&read))
 			must(tx.Exec(t.Context(), `INSERT INTO cancellation_holds SELECT 'booking:' || unnest($1::text[]), '', 2, true ON CONFLICT DO NOTHING`, keys))(t)
-			must(s.RequestEach(t.Context(), requests))(t)
-			must(s.CancelEach(t.Context(), cancellations))(t)
-			must(s.CancelRequestedEach(t.Context(), keys))(t)
+			must(s.Requests().RequestEach(t.Context(), requests))(t)
+			must(s.Intake().CancelEach(t.Context(), cancellations))(t)
+			must(s.Requests().CancelRequestedEach(t.Context(), keys))(t)
 			require.NoError(t, tx.QueryRow(t.Context(), soFar, read).Scan(&read))
 			require.NoError(t, tx.Commit(t.Context()))
 			return read

@@ -36,9 +36,9 @@ RETURNING n.provider` + recordFailOver
 // and if the email was cancelled or has expired meanwhile.
 // cause is the refusal of the row's provider, or "". It becomes the last error, and is kept as an attempt that did not count.
 // FailOver returns [ErrNotHeld] when the caller no longer holds the row, and may be repeated.
-func (s *Store) FailOver(ctx context.Context, id uuid.UUID, token int64, provider, cause string) (string, error) {
+func (s Attempts) FailOver(ctx context.Context, id uuid.UUID, token int64, provider, cause string) (string, error) {
 	// CollectExactlyOneRow returns its error.
-	res, _ := s.db.Query(ctx, sqlSwitchProvider, id, token, provider, s.cfg.typesWith(AtLeastOnce), cause, recordable(cause))
+	res, _ := s.db.Query(ctx, sqlSwitchProvider, id, token, provider, s.atLeastOnce, cause, recordable(cause))
 	provider, err := pgx.CollectExactlyOneRow(res, func(r pgx.CollectableRow) (name string, err error) {
 		err = scanLeading(r, []any{&name})
 		return name, err

@@ -15,7 +15,7 @@ import (
 
 func (b bench) switchTo(r Row, provider string) string {
 	b.t.Helper()
-	got, err := b.FailOver(b.t.Context(), r.ID, r.Token, provider, "")
+	got, err := b.Attempts().FailOver(b.t.Context(), r.ID, r.Token, provider, "")
 	require.NoError(b.t, err)
 	require.Equal(b.t, got, b.get(r.ID).Provider)
 	return got
@@ -26,7 +26,7 @@ func (b bench) loseReplyAt(booking, provider string) Row {
 	b.t.Helper()
 	r := b.claim(b.ticket(booking))
 	require.Equal(b.t, provider, b.switchTo(r, provider))
-	out, err := b.Ambiguous(b.t.Context(), r.ID, r.Token, "no reply")
+	out, err := b.Attempts().Ambiguous(b.t.Context(), r.ID, r.Token, "no reply")
 	require.NoError(b.t, err)
 	b.becomesDue(r.ID)
 	return out.Row
@@ -46,7 +46,7 @@ func TestAnUnresolvedAttemptKeepsTheProvider(t *testing.T) {
 				require.Equal(t, moves, b.switchTo(r, to) == to, "%s, from %q", policy, from)
 				require.Equal(t, moves || from != "", b.get(id).ProviderToken > 0, "whether a copy may be at the backup")
 			}
-			_, err := b.FailOver(t.Context(), killed.ID, killed.Token, to, "")
+			_, err := b.Attempts().FailOver(t.Context(), killed.ID, killed.Token, to, "")
 			require.ErrorIs(t, err, ErrNotHeld)
 		}
 	}
@@ -57,7 +57,7 @@ func TestARefusedAttemptLeavesNoTraceOfItsProvider(t *testing.T) {
 	b := newBench(t, AtMostOnce)
 	r := b.claim(b.ticket("b1"))
 	b.switchTo(r, "backup")
-	_, err := b.Transient(t.Context(), r.ID, r.Token, Refusal{Err: "refused"})
+	_, err := b.Attempts().Transient(t.Context(), r.ID, r.Token, Refusal{Err: "refused"})
 	require.NoError(t, err)
 	b.becomesDue(r.ID)
 	r = b.claim(r.ID)
@@ -81,7 +81,7 @@ func TestAnEarlierReleaseLeavesTheBackupsEmailsAlone(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, Idempotent)
 	earlierClaim := func(id uuid.UUID) error {
-		_, err := b.one(t.Context(), strings.NewReplacer(setProvider+",", "", "$6", "$5").Replace(sqlClaim), id, b.cfg.Lease, b.resendable, uuid.New(), 1)
+		_, err := b.one(t.Context(), strings.NewReplacer(setProvider+",", "", "$6", "$5").Replace(sqlClaim), id, b.cfg.Lease, b.policies.resendable, uuid.New(), 1)
 		return err
 	}
 	require.NoError(t, earlierClaim(b.loseReplyAt("at the primary", "").ID))
@@ -90,14 +90,14 @@ func TestAnEarlierReleaseLeavesTheBackupsEmailsAlone(t *testing.T) {
 
 	refused := b.claim(b.ticket("refused by the backup"))
 	b.switchTo(refused, "backup")
-	_, err := b.Transient(t.Context(), refused.ID, refused.Token, Refusal{Err: "refused"})
+	_, err := b.Attempts().Transient(t.Context(), refused.ID, refused.Token, Refusal{Err: "refused"})
 	require.NoError(t, err)
 	b.becomesDue(refused.ID)
 	require.NoError(t, earlierClaim(refused.ID))
 	require.Empty(t, b.get(refused.ID).Provider, "it sends to the primary")
 
 	b.exec(`UPDATE notifications SET status = 'UNKNOWN', next_attempt_at = NULL WHERE id = $1`, unresolved.ID)
-	out, err := b.ProvenAbsent(t.Context(), unresolved.ID, unresolved.Token)
+	out, err := b.Outcomes().ProvenAbsent(t.Context(), unresolved.ID, unresolved.Token)
 	require.NoError(t, err)
 	require.False(t, out.Applied)
 }
@@ -131,23 +131,23 @@ func (b bench) stepOfLife(m rowmodel.Model, r rowmodel.Routed, id uuid.UUID, boo
 	switch choice := random.IntN(10); {
 	case r.Status.Waiting():
 		b.becomesDue(id)
-		_, err = b.Claim(ctx, id, uuid.New())
+		_, err = b.Attempts().Claim(ctx, id, uuid.New())
 		r.Due = true
 		r, _ = m.ClaimRouted(r)
 	case r.Status == rowmodel.Dead:
-		_, err = b.Replay(ctx, id, 2)
+		_, err = b.Resends().Replay(ctx, id, 2)
 		r, _ = m.ReplayRouted(r, 2)
 	case r.Status != rowmodel.Sending:
 	case choice < 5:
 		provider := []string{"", "backup"}[random.IntN(2)]
-		_, err = b.FailOver(ctx, id, token, provider, "refused")
+		_, err = b.Attempts().FailOver(ctx, id, token, provider, "refused")
 		r, _ = m.SwitchProvider(r, r.Token, provider)
 	case choice < 8:
 		rejected := random.IntN(3) == 0
-		_, err = b.Transient(ctx, id, token, Refusal{Err: "refused", BackupRejected: rejected})
+		_, err = b.Attempts().Transient(ctx, id, token, Refusal{Err: "refused", BackupRejected: rejected})
 		r, _ = m.TransientRouted(r, r.Token, false, rejected)
 	case choice < 9:
-		_, err = b.Ambiguous(ctx, id, token, "no reply")
+		_, err = b.Attempts().Ambiguous(ctx, id, token, "no reply")
 		r.Row, _ = m.Ambiguous(r.Row, r.Token)
 	default:
 		b.cancel(booking, 1)
@@ -161,7 +161,7 @@ func TestAFailoverKeepsTheFirstProvidersError(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtMostOnce)
 	r := b.claim(b.ticket("b1"))
-	_, err := b.FailOver(t.Context(), r.ID, r.Token, "backup", "451 later")
+	_, err := b.Attempts().FailOver(t.Context(), r.ID, r.Token, "backup", "451 later")
 	require.NoError(t, err)
 	b.switchTo(r, "backup")
 	require.Equal(t, "451 later", *b.get(r.ID).LastError)

@@ -38,7 +38,7 @@ func sourceOfCopy(sendings []Row, hasNewAddress bool) Row {
 }
 
 // whyNotTo returns why no copy of source goes to a new address, or "".
-func (s *Store) whyNotTo(ctx context.Context, source Row, to string) (string, error) {
+func (s Resends) whyNotTo(ctx context.Context, source Row, to string) (string, error) {
 	if source.Type == contract.Marketing {
 		return "it is marketing, whose consent and link to unsubscribe belong to its own address", nil
 	}
@@ -49,7 +49,7 @@ func (s *Store) whyNotTo(ctx context.Context, source Row, to string) (string, er
 	if isErased {
 		return "the new address was erased: if its owner wants the email, request it again under a new key", nil
 	}
-	suppression, err := s.SuppressionOf(ctx, to)
+	suppression, err := Suppressions{s.table}.SuppressionOf(ctx, to)
 	if err != nil {
 		return "", err
 	}
@@ -60,6 +60,6 @@ func (s *Store) whyNotTo(ctx context.Context, source Row, to string) (string, er
 	return "", nil
 }
 
-func (s *Store) wasErased(ctx context.Context, recipient string) (bool, error) {
+func (s Resends) wasErased(ctx context.Context, recipient string) (bool, error) {
 	return scalar[bool](ctx, s.db, sqlWasErased, erasureKey(recipient))
 }

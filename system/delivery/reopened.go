@@ -20,7 +20,7 @@ SELECT b.id, b.generation FROM (
 WHERE b.generation > coalesce((SELECT c.generation FROM cancelled_bookings c WHERE c.booking_id = b.id), 1)`
 
 // Reopened returns the latest generation of those bookings that were reopened, and not cancelled since.
-func (s *Store) Reopened(ctx context.Context, bookings []string) (map[string]int, error) {
+func (s Requests) Reopened(ctx context.Context, bookings []string) (map[string]int, error) {
 	if len(bookings) == 0 {
 		return nil, nil
 	}

@@ -18,17 +18,17 @@ const sqlDelayCopy = `-- delay_copy
 UPDATE notifications n SET next_attempt_at = ` + clock + ` + $2::interval, expires_at = $3 WHERE n.id = $1
 RETURNING ` + columns
 
-// Replace is [Store.SendAgain] for a SENT email that its provider has given up unsent. The copy expires when the email would
+// Replace is [Resends.SendAgain] for a SENT email that its provider has given up unsent. The copy expires when the email would
 // have. Each further copy waits twice as long, up to an hour, so that the permitted copies outlast a daily quota.
 //
 // It must run in a transaction. A repetition returns [ErrReplaced].
-func (s *Store) Replace(ctx context.Context, failed Row) (Row, error) {
+func (s Resends) Replace(ctx context.Context, failed Row) (Row, error) {
 	fail := func(err error) (Row, error) { return Row{}, fmt.Errorf("replace %s: %w", failed.DedupeKey, err) }
 	first, _, _ := strings.Cut(failed.DedupeKey, resendMark)
 	if _, err := s.lockFirstSending(ctx, first); err != nil {
 		return fail(err)
 	}
-	all, err := s.Sendings(ctx, first)
+	all, err := Rows{table: s.table}.Sendings(ctx, first)
 	if err != nil {
 		return fail(err)
 	}

@@ -31,8 +31,8 @@ RETURNING m.*`, movedByDelivery, topic, "id")
 // Reported publishes the outcome of a SENT email that has a bounce. Call it after each report about such an
 // email is stored. It writes EmailBounced, unless another copy was delivered: it then replaces an earlier
 // EmailBounced by an EmailSent or EmailCancelTooLate of a higher version. It may be repeated.
-func (s *Store) Reported(ctx context.Context, key string) error {
-	topic := s.cfg.topicOfRow()
+func (s Outcomes) Reported(ctx context.Context, key string) error {
+	topic := s.topic
 	if topic == "" {
 		return nil
 	}

@@ -12,6 +12,17 @@ import (
 	"mailproof/system/contract"
 )
 
+// Requests stores, reads (requested.go), checks (unchecked.go) and cancels the emails that any service asks for by key.
+type Requests struct {
+	table
+	maxAttempts int
+}
+
+func (s Requests) on(tx table) Requests {
+	s.table = tx
+	return s
+}
+
 // A request adds no transition: its row is made by insert, and stopped by cancel. Both are in SQL functions (migration
 // 00049), which applications also call in their own transactions. Table notification_requests keeps a request's key
 // beyond the row's retention. Whoever asks or cancels locks the key there first, so an early cancellation wins.
@@ -35,9 +46,9 @@ var ErrOtherRequest = errors.New("the key was used for another request")
 // Request makes the row of a valid request, or finds what became of the same request before. An
 // expired one is EXPIRED from the start.
 //
-// The row has a send_after, now at the earliest. So [Store.Scheduled] returns it until its message is
+// The row has a send_after, now at the earliest. So [Sweeps.Scheduled] returns it until its message is
 // confirmed, and the caller need not wait for the broker.
-func (s *Store) Request(ctx context.Context, r contract.Request, expired bool) (out Requested, err error) {
+func (s Requests) Request(ctx context.Context, r contract.Request, expired bool) (out Requested, err error) {
 	results, err := s.RequestEach(ctx, []NewRequest{{Request: r, Expired: expired}})
 	if err == nil && results[0].Conflict {
 		err = fmt.Errorf("request %s: %w", contract.RequestKey(r.Key), ErrOtherRequest)
@@ -52,15 +63,15 @@ type RequestResult struct {
 	Conflict bool
 }
 
-// RequestEach is [Store.Request] for requests with different keys. New ones take one statement. Only keys and
+// RequestEach is [Requests.Request] for requests with different keys. New ones take one statement. Only keys and
 // bookings that stay locked add more than a fixed number.
 //
 // It always returns one result for each request. After an error, those that may not be stored are zero.
-func (s *Store) RequestEach(ctx context.Context, all []NewRequest) ([]RequestResult, error) {
+func (s Requests) RequestEach(ctx context.Context, all []NewRequest) ([]RequestResult, error) {
 	keys := keysOfRequests(all)
 	probe := lockProbe{sql: sqlLockedRequests, keys: keys}
-	results, err := applyAroundLocks(ctx, s, all, probe, func(s *Store, some []NewRequest) ([]RequestResult, error) {
-		return s.storeRequests(ctx, some)
+	results, err := applyAroundLocks(ctx, s.table, all, probe, func(tx table, some []NewRequest) ([]RequestResult, error) {
+		return s.on(tx).storeRequests(ctx, some)
 	})
 	if err != nil {
 		return results, fmt.Errorf("request %s: %w", firstOf(keys), err)
@@ -76,13 +87,13 @@ func keysOfRequests(all []NewRequest) []string {
 	return keys
 }
 
-func (s *Store) storeRequests(ctx context.Context, all []NewRequest) ([]RequestResult, error) {
+func (s Requests) storeRequests(ctx context.Context, all []NewRequest) ([]RequestResult, error) {
 	prepared, err := Prepare(all)
 	if err != nil {
 		return nil, err
 	}
 	answers, err := collect(ctx, s.db, scanStoredRequest, s.statement(sqlStoreRequests),
-		prepared.JSON, prepared.Contents, s.cfg.MaxAttempts, all[0].WantsState)
+		prepared.JSON, prepared.Contents, s.maxAttempts, all[0].WantsState)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +148,7 @@ func scanStoredRequest(found pgx.CollectableRow) (r storedRequest, err error) {
 }
 
 // IsMistakenKey reports that a caller's key is not known, and is the dedupe key of another request.
-func (s *Store) IsMistakenKey(ctx context.Context, key string) (bool, error) {
+func (s Requests) IsMistakenKey(ctx context.Context, key string) (bool, error) {
 	if !contract.IsRequestKey(key) {
 		return false, nil
 	}
@@ -146,20 +157,20 @@ func (s *Store) IsMistakenKey(ctx context.Context, key string) (bool, error) {
 
 // CancelRequested stops the request of a caller's key, and its second sendings. A key that is not
 // known gets a tombstone. It may be repeated.
-func (s *Store) CancelRequested(ctx context.Context, key string) (out Requested, err error) {
+func (s Requests) CancelRequested(ctx context.Context, key string) (out Requested, err error) {
 	states, err := s.CancelRequestedEach(ctx, []string{key})
 	return states[0], err
 }
 
-// CancelRequestedEach is [Store.CancelRequested] for different keys, in a fixed number of statements. Only keys and
+// CancelRequestedEach is [Requests.CancelRequested] for different keys, in a fixed number of statements. Only keys and
 // rows that stay locked add more.
 //
 // It always returns one state for each key. After an error, those that may not be cancelled are zero.
-func (s *Store) CancelRequestedEach(ctx context.Context, keys []string) ([]Requested, error) {
+func (s Requests) CancelRequestedEach(ctx context.Context, keys []string) ([]Requested, error) {
 	keys = dedupeKeys(keys)
 	probe := lockProbe{sql: sqlLockedCancellations, keys: keys}
-	states, err := applyAroundLocks(ctx, s, keys, probe, func(s *Store, some []string) ([]Requested, error) {
-		return s.cancelRequests(ctx, some)
+	states, err := applyAroundLocks(ctx, s.table, keys, probe, func(tx table, some []string) ([]Requested, error) {
+		return s.on(tx).cancelRequests(ctx, some)
 	})
 	if err != nil {
 		return states, fmt.Errorf("cancel %s: %w", firstOf(keys), err)
@@ -167,12 +178,12 @@ func (s *Store) CancelRequestedEach(ctx context.Context, keys []string) ([]Reque
 	return states, nil
 }
 
-func (s *Store) cancelRequests(ctx context.Context, keys []string) ([]Requested, error) {
+func (s Requests) cancelRequests(ctx context.Context, keys []string) ([]Requested, error) {
 	tombstones := make([]uuid.UUID, len(keys))
 	for i := range tombstones {
 		tombstones[i] = uuid.NewV7()
 	}
-	if _, err := s.db.Exec(ctx, s.statement(sqlCancelRequests), keys, binary(tombstones), s.cfg.MaxAttempts); err != nil {
+	if _, err := s.db.Exec(ctx, s.statement(sqlCancelRequests), keys, binary(tombstones), s.maxAttempts); err != nil {
 		return nil, err
 	}
 	byKey, err := s.requested(ctx, keys)

@@ -13,13 +13,13 @@ const overlappingRequests = 16
 // RequestBatcher is a store whose callers share one statement, and so one commit, when their requests overlap.
 // A request that waits for a lock would delay the others, so its store should be [Impatient].
 type RequestBatcher struct {
-	*Store
+	Requests
 	requests batcher[NewRequest, RequestResult]
 }
 
 // NewRequestBatcher returns a batcher that uses two connections at most. timeout limits each shared statement.
-func NewRequestBatcher(s *Store, timeout time.Duration) *RequestBatcher {
-	return &RequestBatcher{Store: s, requests: batcher[NewRequest, RequestResult]{
+func NewRequestBatcher(s Requests, timeout time.Duration) *RequestBatcher {
+	return &RequestBatcher{Requests: s, requests: batcher[NewRequest, RequestResult]{
 		maxBatch: maxBatch, maxConcurrent: 2, minBatch: overlappingRequests, timeout: timeout,
 		id: func(r NewRequest) uuid.UUID {
 			sum := sha256.Sum256([]byte(r.Request.Key))
@@ -40,7 +40,7 @@ func NewRequestBatcher(s *Store, timeout time.Duration) *RequestBatcher {
 	}}
 }
 
-// RequestEach is [Store.RequestEach] for one request after the other. An error may be that of another caller's request.
+// RequestEach is [Requests.RequestEach] for one request after the other. An error may be that of another caller's request.
 func (b *RequestBatcher) RequestEach(ctx context.Context, all []NewRequest) (results []RequestResult, err error) {
 	results = make([]RequestResult, len(all))
 	for i, r := range all {

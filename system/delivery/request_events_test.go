@@ -25,12 +25,12 @@ func TestRequestsWithoutABookingHaveTheirOwnTopic(t *testing.T) {
 		ofBooking.BookingID = "b1"
 		b.send(b.request(ofBooking).Row)
 		row := b.request(invoice("a:1")).Row
-		must(b.Permanent(t.Context(), row.ID, b.claim(row.ID).Token, Refusal{Err: "550"}))(t)
-		must(b.Replay(t.Context(), row.ID, 1))(t)
+		must(b.Attempts().Permanent(t.Context(), row.ID, b.claim(row.ID).Token, Refusal{Err: "550"}))(t)
+		must(b.Resends().Replay(t.Context(), row.ID, 1))(t)
 		b.send(row)
-		require.NoError(t, b.Bounced(t.Context(), row.DedupeKey))
+		require.NoError(t, b.Outcomes().Bounced(t.Context(), row.DedupeKey))
 		b.request(invoice("c"))
-		must(b.CancelRequested(t.Context(), "c"))(t)
+		must(b.Requests().CancelRequested(t.Context(), "c"))(t)
 
 		want := slices.DeleteFunc([]string{
 			"first b1 EmailSent", "second a:1 EmailFailed a:1", "second a:1 EmailFailed a:1 true", "second a:1 EmailSent a:1",
@@ -55,7 +55,7 @@ func TestEachRequestOfABatchHasItsOwnEvent(t *testing.T) {
 		expired = append(expired, NewRequest{Request: contract.Request{Key: fmt.Sprint("e", i), To: "a@example.test", Template: "t"}, Expired: true})
 		unknown = append(unknown, fmt.Sprint("u", i))
 	}
-	must(b.RequestEach(t.Context(), expired))(t)
-	must(b.CancelRequestedEach(t.Context(), unknown))(t)
+	must(b.Requests().RequestEach(t.Context(), expired))(t)
+	must(b.Requests().CancelRequestedEach(t.Context(), unknown))(t)
 	require.Equal(t, 2*each, b.number(`SELECT count(*) FROM outbox`))
 }

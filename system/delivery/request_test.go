@@ -31,19 +31,19 @@ func reminder(key, booking string, generation int) contract.Request {
 
 func (b bench) request(r contract.Request) Requested {
 	b.t.Helper()
-	return must(b.Request(b.t.Context(), r, false))(b.t)
+	return must(b.Requests().Request(b.t.Context(), r, false))(b.t)
 }
 
 func (b bench) requireTaken(r contract.Request) {
 	b.t.Helper()
 	r.To = "other@example.test"
-	_, err := b.Request(b.t.Context(), r, false)
+	_, err := b.Requests().Request(b.t.Context(), r, false)
 	require.ErrorIs(b.t, err, ErrOtherRequest)
 }
 
 func (b bench) send(r Row) {
 	b.t.Helper()
-	must(b.Accepted(b.t.Context(), r.ID, b.claim(r.ID).Token, "p"))(b.t)
+	must(b.Attempts().Accepted(b.t.Context(), r.ID, b.claim(r.ID).Token, "p"))(b.t)
 }
 
 func (b bench) number(query string) (n int) {
@@ -58,19 +58,19 @@ func TestARequestOutlivesItsRow(t *testing.T) {
 	first := b.request(r)
 	require.True(t, first.New)
 	require.NotContains(t, string(first.Row.Payload), "a.pdf")
-	require.Equal(t, r.Attachments, must(b.Attachments(t.Context(), first.Row))(t))
-	require.Len(t, must(b.Scheduled(t.Context(), contract.Transactional, 10))(t), 1, "its message is published without the caller")
+	require.Equal(t, r.Attachments, must(b.Rows().Attachments(t.Context(), first.Row))(t))
+	require.Len(t, must(b.Sweeps().Scheduled(t.Context(), contract.Transactional, 10))(t), 1, "its message is published without the caller")
 	require.Equal(t, Requested{Row: first.Row}, b.request(r))
 	b.requireTaken(r)
 
 	b.send(first.Row)
 	second := must(b.sendAgain(first.Row.DedupeKey))(t)
-	require.EqualValues(t, 1, must(b.DeleteFinished(t.Context(), 0, 10))(t))
-	require.Equal(t, r.Attachments, must(b.Attachments(t.Context(), second))(t), "a second sending still needs them")
-	late := must(b.CancelRequested(t.Context(), r.Key))(t)
+	require.EqualValues(t, 1, must(b.Sweeps().DeleteFinished(t.Context(), 0, 10))(t))
+	require.Equal(t, r.Attachments, must(b.Rows().Attachments(t.Context(), second))(t), "a second sending still needs them")
+	late := must(b.Requests().CancelRequested(t.Context(), r.Key))(t)
 	require.Equal(t, Sent, late.Row.Status)
 	require.Equal(t, Cancelled, b.get(second.ID).Status)
-	require.EqualValues(t, 1, must(b.DeleteFinished(t.Context(), 0, 10))(t))
+	require.EqualValues(t, 1, must(b.Sweeps().DeleteFinished(t.Context(), 0, 10))(t))
 	require.Zero(t, b.number(`SELECT count(*) FROM notification_attachments`))
 
 	again := b.request(r)
@@ -83,14 +83,14 @@ func TestARequestOutlivesItsRow(t *testing.T) {
 func TestAnEarlyCancellationWins(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
-	_, err := b.Requested(t.Context(), "soon")
+	_, err := b.Requests().Requested(t.Context(), "soon")
 	require.ErrorIs(t, err, ErrNoRow)
 	for _, key := range []string{"soon", "after-retention"} {
-		require.Equal(t, Cancelled, must(b.CancelRequested(t.Context(), key))(t).Row.Status)
+		require.Equal(t, Cancelled, must(b.Requests().CancelRequested(t.Context(), key))(t).Row.Status)
 	}
 	require.Equal(t, Cancelled, b.request(invoice("soon")).Row.Status)
 	b.requireTaken(invoice("soon"))
-	must(b.DeleteFinished(t.Context(), 0, 10))(t)
+	must(b.Sweeps().DeleteFinished(t.Context(), 0, 10))(t)
 	require.Equal(t, Cancelled, b.request(invoice("after-retention")).Row.Status)
 	require.Zero(t, b.number(`SELECT (SELECT count(*) FROM notifications) + (SELECT count(*) FROM notification_attachments)`))
 }
@@ -99,13 +99,13 @@ func TestAnEarlyCancellationWins(t *testing.T) {
 func TestACancellationWaitsForARequestInProgress(t *testing.T) {
 	t.Parallel()
 	for name, cancel := range map[string]func(b bench) error{
-		"of the key":     func(b bench) error { _, err := b.CancelRequested(b.t.Context(), "r"); return err },
-		"of the booking": func(b bench) error { _, err := b.Cancel(b.t.Context(), cancelOf("b1", 2)); return err },
+		"of the key":     func(b bench) error { _, err := b.Requests().CancelRequested(b.t.Context(), "r"); return err },
+		"of the booking": func(b bench) error { _, err := b.Intake().Cancel(b.t.Context(), cancelOf("b1", 2)); return err },
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, AtLeastOnce)
 			tx := b.begin()
-			made := must(b.On(tx).Request(t.Context(), reminder("r", "b1", 2), false))(t)
+			made := must(b.On(tx).Requests().Request(t.Context(), reminder("r", "b1", 2), false))(t)
 			var cancelling errgroup.Group
 			cancelling.Go(func() error { return cancel(b) })
 			b.waitsForLock(1)
@@ -130,7 +130,7 @@ func TestRowsOfABookingThatWasCancelledFirst(t *testing.T) {
 		sms.DedupeKey, sms.Type, sms.Channel = sms.DedupeKey+":sms", contract.TextMessage, contract.SMS
 		texts = append(texts, sms)
 	}
-	made := must(b.InsertUnlessCancelled(t.Context(), texts))(t)
+	made := must(b.Intake().InsertUnlessCancelled(t.Context(), texts))(t)
 	require.Equal(t, []Status{Pending, Cancelled}, []Status{made[0].Status, made[1].Status})
 	b.claim(made[0].ID)
 	events := b.events()
@@ -173,15 +173,15 @@ func TestMigrationKeepsEarlierErasures(t *testing.T) {
 	t.Parallel()
 	pool := migratedBefore(t, "00045")
 	b := bench{t, pool, New(pool, testConfig(AtLeastOnce))}
-	must(b.Suppress(t.Context(), ReasonErased, "anna@example.test"))(t)
-	must(b.Suppress(t.Context(), ReasonUnsubscribed, "ben@example.test"))(t)
+	must(b.Suppressions().Suppress(t.Context(), ReasonErased, "anna@example.test"))(t)
+	must(b.Suppressions().Suppress(t.Context(), ReasonUnsubscribed, "ben@example.test"))(t)
 	require.NoError(t, migrations.Up(t.Context(), pool))
 
 	for name, want := range map[string]Status{"anna": Cancelled, "ben": Pending} {
 		row := ticket(name)
 		row.Recipient = name + "@example.test"
 		row.OccurredAt = time.Now().Add(-time.Hour)
-		require.Equal(t, want, must(b.Insert(t.Context(), []NewRow{row}))(t)[0].Status, name)
+		require.Equal(t, want, must(b.Intake().Insert(t.Context(), []NewRow{row}))(t)[0].Status, name)
 	}
 }
 
@@ -189,16 +189,16 @@ func TestMigrationKeepsEarlierErasures(t *testing.T) {
 func runRequests(t *testing.T, s *Store) {
 	t.Helper()
 	ctx, r := t.Context(), reminder("explained", "3", 1)
-	must(s.RequestEach(ctx, []NewRequest{{Request: r}, {Request: invoice("2")}, {Request: invoice("wanted")}}))(t)
-	must(s.CancelRequestedEach(ctx, []string{r.Key, "1", "never-seen"}))(t)
-	must(s.Request(ctx, invoice("never-seen"), false))(t)
-	must(s.Requested(ctx, "1"))(t)
-	must(s.ClaimableRequests(ctx, map[contract.MailType]int{contract.Transactional: batch}, nil))(t)
-	must(s.Reopened(ctx, []string{"3", "never-seen"}))(t)
-	must(s.State(ctx, "1"))(t)
-	must(s.IsMistakenKey(ctx, "request:1"))(t)
-	must(s.InsertUnlessCancelled(ctx, []NewRow{ticket("late")}))(t)
-	require.NoError(t, s.noteLateRequests(ctx, lateRequests{keys: []string{"ticket:1"}}))
+	must(s.Requests().RequestEach(ctx, []NewRequest{{Request: r}, {Request: invoice("2")}, {Request: invoice("wanted")}}))(t)
+	must(s.Requests().CancelRequestedEach(ctx, []string{r.Key, "1", "never-seen"}))(t)
+	must(s.Requests().Request(ctx, invoice("never-seen"), false))(t)
+	must(s.Requests().Requested(ctx, "1"))(t)
+	must(s.Attempts().ClaimableRequests(ctx, map[contract.MailType]int{contract.Transactional: batch}, nil))(t)
+	must(s.Requests().Reopened(ctx, []string{"3", "never-seen"}))(t)
+	must(s.Requests().State(ctx, "1"))(t)
+	must(s.Requests().IsMistakenKey(ctx, "request:1"))(t)
+	must(s.Intake().InsertUnlessCancelled(ctx, []NewRow{ticket("late")}))(t)
+	require.NoError(t, s.Intake().noteLateRequests(ctx, lateRequests{keys: []string{"ticket:1"}}))
 	explainOnly(t, s, sqlLockCancelled, `{"5": 1, "6": 1}`)
 	explainOnly(t, s, sqlAttachments, "request:1")
 	explainOnly(t, s, sqlAttachmentsSize, "request:1", uuid.New())

@@ -31,12 +31,12 @@ type Requested struct {
 	New     bool // this call made the row
 	// Resends are its second sendings, the oldest first. Of the deleted ones, only the last that was SENT is known.
 	Resends []Requested
-	// State is that of [Store.State], if [NewRequest.WantsState] has asked for it.
+	// State is that of [Requests.State], if [NewRequest.WantsState] has asked for it.
 	State json.RawMessage
 }
 
 // State returns the JSON that tells the caller of a key what became of its request, or [ErrNoRow].
-func (s *Store) State(ctx context.Context, key string) (json.RawMessage, error) {
+func (s Requests) State(ctx context.Context, key string) (json.RawMessage, error) {
 	state, err := scalar[[]byte](ctx, s.db, sqlRequestState, contract.RequestKey(key))
 	if err == nil && state == nil {
 		err = ErrNoRow
@@ -48,7 +48,7 @@ func (s *Store) State(ctx context.Context, key string) (json.RawMessage, error) 
 }
 
 // Requested returns the state of a caller's key, or [ErrNoRow].
-func (s *Store) Requested(ctx context.Context, key string) (Requested, error) {
+func (s Requests) Requested(ctx context.Context, key string) (Requested, error) {
 	states, err := s.RequestedEach(ctx, []string{key})
 	if err != nil {
 		return Requested{}, err
@@ -61,7 +61,7 @@ func (s *Store) Requested(ctx context.Context, key string) (Requested, error) {
 }
 
 // RequestedEach returns the states of those callers' keys that are known, by [contract.RequestKey].
-func (s *Store) RequestedEach(ctx context.Context, keys []string) (map[string]Requested, error) {
+func (s Requests) RequestedEach(ctx context.Context, keys []string) (map[string]Requested, error) {
 	keys = dedupeKeys(keys)
 	states, err := s.requested(ctx, keys)
 	if err != nil {
@@ -83,7 +83,7 @@ func (r Row) neverAttempted() bool {
 	return r.Token == 0 && (r.Status == Pending || r.Status == Cancelled)
 }
 
-func (s *Store) requested(ctx context.Context, keys []string) (map[string]Requested, error) {
+func (s Requests) requested(ctx context.Context, keys []string) (map[string]Requested, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
@@ -135,7 +135,7 @@ type deletedRows struct {
 
 // addDeleted completes the states of keys, and removes those that are not known. It reads after the rows, so a row
 // that is deleted meanwhile is not missed.
-func (s *Store) addDeleted(ctx context.Context, states map[string]Requested, keys []string) error {
+func (s Requests) addDeleted(ctx context.Context, states map[string]Requested, keys []string) error {
 	all, err := collect(ctx, s.db, pgx.RowToStructByPos[deletedRows], sqlGetDeleted, keys)
 	if err != nil {
 		return err

@@ -16,12 +16,12 @@ const retention = 8 * 24 * time.Hour
 func (b bench) nineDaysPass() {
 	b.exec(`UPDATE notifications SET changed_at = changed_at - interval '9 days';
 UPDATE cancelled_bookings SET cancelled_at = cancelled_at - interval '9 days'`)
-	must(b.DeleteFinished(b.t.Context(), retention, 100))(b.t)
+	must(b.Sweeps().DeleteFinished(b.t.Context(), retention, 100))(b.t)
 }
 
 func (b bench) offer(campaign, to string) Row {
 	row := offerTo(campaign, to)
-	must(b.Insert(b.t.Context(), []NewRow{row}))(b.t)
+	must(b.Intake().Insert(b.t.Context(), []NewRow{row}))(b.t)
 	return must(b.ByKey(b.t.Context(), row.DedupeKey))(b.t)
 }
 
@@ -43,7 +43,7 @@ func TestACancellationOutlivesTheRetention(t *testing.T) {
 	second.DedupeKey = contract.TicketKey("b1", 2)
 	second.EventID = "reopening"
 	second.Generation = 2
-	b.claim(must(b.InsertUnlessCancelled(t.Context(), []NewRow{second}))(t)[0].ID)
+	b.claim(must(b.Intake().InsertUnlessCancelled(t.Context(), []NewRow{second}))(t)[0].ID)
 }
 
 func TestACampaignGetsNoRowOnceAnyOfItsRowsWasDeleted(t *testing.T) {
@@ -55,15 +55,15 @@ func TestACampaignGetsNoRowOnceAnyOfItsRowsWasDeleted(t *testing.T) {
 	b.nineDaysPass()
 
 	for _, to := range []string{"anna@example.test", "new@example.test"} {
-		_, err := b.Insert(t.Context(), []NewRow{offerTo("spring", to)})
+		_, err := b.Intake().Insert(t.Context(), []NewRow{offerTo("spring", to)})
 		require.ErrorIs(t, err, ErrCampaignPurged)
 	}
-	state := must(b.Campaign(t.Context(), "spring"))(t)
+	state := must(b.Campaigns().Campaign(t.Context(), "spring"))(t)
 	require.True(t, state.Purged)
 	require.EqualValues(t, 1, state.Total)
 	b.send(must(b.ByKey(t.Context(), offerTo("spring", "waits@example.test").DedupeKey))(t))
 
-	require.False(t, must(b.CampaignPurged(t.Context(), "summer"))(t), "it is as old, and has all its rows")
+	require.False(t, must(b.Campaigns().CampaignPurged(t.Context(), "summer"))(t), "it is as old, and has all its rows")
 	b.offer("summer", "new@example.test")
 }
 
@@ -89,7 +89,7 @@ func TestTheMigrationFindsCampaignsThatHaveLostRowsBefore(t *testing.T) {
 			b.exec(`INSERT INTO unsigned_campaigns VALUES ('summer'), ('winter')`)
 			require.NoError(t, migrations.Up(t.Context(), b.pool))
 			for campaign, purged := range map[string]bool{"spring": c.purged, "summer": false, "winter": true} {
-				require.Equal(t, purged, must(b.CampaignPurged(t.Context(), campaign))(t), campaign)
+				require.Equal(t, purged, must(b.Campaigns().CampaignPurged(t.Context(), campaign))(t), campaign)
 			}
 		})
 	}

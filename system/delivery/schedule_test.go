@@ -29,7 +29,7 @@ FROM generate_series(1, $1::int) i`, count)
 
 func requestReceipt(tb testing.TB, s *Store, key string) {
 	tb.Helper()
-	_, err := s.Request(tb.Context(), contract.Request{Key: key, To: "buyer@example.com", Template: "receipt"}, false)
+	_, err := s.Requests().Request(tb.Context(), contract.Request{Key: key, To: "buyer@example.com", Template: "receipt"}, false)
 	require.NoError(tb, err)
 }
 
@@ -42,9 +42,9 @@ func TestARoundReadsNoHeldReminder(t *testing.T) {
 		requestReceipt(t, b.Store, fmt.Sprint("receipt", i))
 	}
 	e := explaintest.New(t, b.begin(), "held reminders", reminders)
-	s := &Store{db: e, cfg: b.cfg}
+	s := New(nil, b.cfg).over(e)
 	round := func(dueBy time.Time, limit int) (keys []string) {
-		rows, err := s.ScheduledBy(t.Context(), contract.Transactional, limit, dueBy)
+		rows, err := s.Sweeps().ScheduledBy(t.Context(), contract.Transactional, limit, dueBy)
 		require.NoError(t, err)
 		for _, r := range rows {
 			keys = append(keys, r.DedupeKey)
@@ -67,8 +67,8 @@ func TestClaimableRequestsReadNoReminder(t *testing.T) {
 	fillWithReminders(t, b.pool, reminders)
 	requestReceipt(t, b.Store, "receipt")
 	e := explaintest.New(t, b.begin(), "due reminders", reminders)
-	s := &Store{db: e, cfg: b.cfg}
-	rows := must(s.ClaimableRequests(t.Context(), map[contract.MailType]int{contract.Transactional: batch}, nil))(t)
+	s := New(nil, b.cfg).over(e)
+	rows := must(s.Attempts().ClaimableRequests(t.Context(), map[contract.MailType]int{contract.Transactional: batch}, nil))(t)
 	require.Len(t, rows, 1)
 	require.Equal(t, "buyer@example.com", rows[0].Recipient)
 	e.Check(func(string) int64 { return batch })
@@ -99,16 +99,16 @@ func timeReceipt(b *testing.B, s *Store) time.Duration {
 	ctx := b.Context()
 	began := time.Now()
 	requestReceipt(b, s, uuid.New().String())
-	rows, err := s.ScheduledBy(ctx, contract.Transactional, 500, time.Time{})
+	rows, err := s.Sweeps().ScheduledBy(ctx, contract.Transactional, 500, time.Time{})
 	require.NoError(b, err)
 	require.Len(b, rows, 1)
 	id := rows[0].ID
-	require.NoError(b, s.MarkPublished(ctx, []uuid.UUID{id}))
-	claim, err := s.Claim(ctx, id, uuid.New())
+	require.NoError(b, s.Intake().MarkPublished(ctx, []uuid.UUID{id}))
+	claim, err := s.Attempts().Claim(ctx, id, uuid.New())
 	require.NoError(b, err)
-	_, err = s.StoreRendered(ctx, id, claim.Token, []byte("mail"))
+	_, err = s.Attempts().StoreRendered(ctx, id, claim.Token, []byte("mail"))
 	require.NoError(b, err)
-	_, err = s.Accepted(ctx, id, claim.Token, "250")
+	_, err = s.Attempts().Accepted(ctx, id, claim.Token, "250")
 	require.NoError(b, err)
 	return time.Since(began)
 }

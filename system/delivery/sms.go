@@ -15,7 +15,7 @@ ORDER BY n.changed_at LIMIT $4`
 
 // SMSTo returns the SMS to a number, with their texts, that were first claimed until one time and
 // have changed since another.
-func (s *Store) SMSTo(ctx context.Context, number string, since, until time.Time, limit int) ([]Row, error) {
+func (s Rows) SMSTo(ctx context.Context, number string, since, until time.Time, limit int) ([]Row, error) {
 	res, err := s.db.Query(ctx, sqlSMSTo, number, since, until, limit)
 	if err != nil {
 		return nil, fmt.Errorf("SMS to one number: %w", err)

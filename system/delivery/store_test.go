@@ -72,15 +72,15 @@ func TestUnknownIDs(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	id := uuid.New()
-	_, err := b.Claim(t.Context(), id, uuid.New())
+	_, err := b.Attempts().Claim(t.Context(), id, uuid.New())
 	require.ErrorIs(t, err, ErrNoRow)
-	_, err = b.Accepted(t.Context(), id, 1, "p")
+	_, err = b.Attempts().Accepted(t.Context(), id, 1, "p")
 	require.ErrorIs(t, err, ErrNoRow)
-	_, err = b.Transient(t.Context(), id, 1, Refusal{})
+	_, err = b.Attempts().Transient(t.Context(), id, 1, Refusal{})
 	require.ErrorIs(t, err, ErrNoRow)
 	_, err = b.ByKey(t.Context(), "nobody")
 	require.ErrorIs(t, err, ErrNoRow)
-	_, err = b.Replay(t.Context(), id, 0)
+	_, err = b.Resends().Replay(t.Context(), id, 0)
 	require.ErrorContains(t, err, "below 1")
 }
 
@@ -95,14 +95,14 @@ func TestAttemptsFollowTheDelays(t *testing.T) {
 	for try, delay := range []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute, 5 * time.Minute} {
 		r := s.claim(id)
 		require.Equal(t, try+1, r.Attempts)
-		out := must(s.Transient(t.Context(), id, r.Token, Refusal{Err: "451"}))(t)
+		out := must(s.Attempts().Transient(t.Context(), id, r.Token, Refusal{Err: "451"}))(t)
 		require.Equal(t, Failed, out.Row.Status)
 		require.Equal(t, delay, out.Wait)
 		require.Equal(t, delay, out.Row.NextAttemptAt.Sub(out.Row.ChangedAt))
 		require.InDelta(t, delay.Seconds(), s.refusedClaim(id).Wait.Seconds(), 5)
 		s.becomesDue(id)
 	}
-	out := must(s.Transient(t.Context(), id, s.claim(id).Token, Refusal{Err: "451 at last"}))(t)
+	out := must(s.Attempts().Transient(t.Context(), id, s.claim(id).Token, Refusal{Err: "451 at last"}))(t)
 	require.Equal(t, Dead, out.Row.Status)
 	require.Zero(t, out.Wait)
 	require.Equal(t, "451 at last", *out.Row.LastError)
@@ -117,7 +117,7 @@ func TestThrottleIsFree(t *testing.T) {
 	for range 10 {
 		r := b.claim(id)
 		require.Equal(t, 1, r.Attempts)
-		out := must(b.Transient(t.Context(), id, r.Token, Refusal{Err: "429", Free: true, RetryAfter: 7 * time.Second}))(t)
+		out := must(b.Attempts().Transient(t.Context(), id, r.Token, Refusal{Err: "429", Free: true, RetryAfter: 7 * time.Second}))(t)
 		require.Equal(t, Failed, out.Row.Status)
 		require.Equal(t, 7*time.Second, out.Wait)
 		require.Zero(t, out.Row.Attempts)
@@ -144,7 +144,7 @@ func TestClaimDoesNotWaitForAnOpenTransaction(t *testing.T) {
 		defer cancel()
 		var unlocking errgroup.Group
 		unlocking.Go(func() error { return unlock(ctx, tx) })
-		c, err := b.Claim(ctx, id, uuid.New())
+		c, err := b.Attempts().Claim(ctx, id, uuid.New())
 		cancel()
 		require.NoError(t, unlocking.Wait())
 		return c, err
@@ -174,11 +174,11 @@ func TestRepeatedClaimFindsItsOwnRow(t *testing.T) {
 	b := newBench(t, AtMostOnce)
 	for name, claim := range map[string]func(id, claimID uuid.UUID) error{
 		"alone": func(id, claimID uuid.UUID) error {
-			_, err := b.Claim(t.Context(), id, claimID)
+			_, err := b.Attempts().Claim(t.Context(), id, claimID)
 			return err
 		},
 		"in a group": func(id, claimID uuid.UUID) error {
-			_, err := b.claimGroup(t.Context(), []claiming{{b.ticket("another"), uuid.New()}, {id, claimID}})
+			_, err := b.Attempts().claimGroup(t.Context(), []claiming{{b.ticket("another"), uuid.New()}, {id, claimID}})
 			return err
 		},
 	} {
@@ -186,10 +186,10 @@ func TestRepeatedClaimFindsItsOwnRow(t *testing.T) {
 		require.NoError(t, claim(id, mine), name)
 		b.leaseRuns(id)
 		before := b.get(id)
-		must(b.StoreRendered(t.Context(), id, before.Token, []byte("mail")))(t)
+		must(b.Attempts().StoreRendered(t.Context(), id, before.Token, []byte("mail")))(t)
 
-		require.Nil(t, must(b.Claim(t.Context(), id, uuid.New()))(t).Row, "%s: another worker's claim", name)
-		c := must(b.Claim(t.Context(), id, mine))(t)
+		require.Nil(t, must(b.Attempts().Claim(t.Context(), id, uuid.New()))(t).Row, "%s: another worker's claim", name)
+		c := must(b.Attempts().Claim(t.Context(), id, mine))(t)
 		require.NotNil(t, c.Row, name)
 		require.Equal(t, int64(1), c.Token)
 		require.Equal(t, []byte("mail"), c.Row.Rendered)
@@ -197,8 +197,8 @@ func TestRepeatedClaimFindsItsOwnRow(t *testing.T) {
 		before.Rendered = []byte("mail")
 		require.Equal(t, before, b.get(id), "%s: nothing changed in the row", name)
 
-		must(b.Accepted(t.Context(), id, c.Token, "p"))(t)
-		require.Equal(t, Claim{Status: Sent, Token: 1, Attempts: 1}, must(b.Claim(t.Context(), id, mine))(t), name)
+		must(b.Attempts().Accepted(t.Context(), id, c.Token, "p"))(t)
+		require.Equal(t, Claim{Status: Sent, Token: 1, Attempts: 1}, must(b.Attempts().Claim(t.Context(), id, mine))(t), name)
 	}
 }
 
@@ -209,21 +209,21 @@ func TestRepeatedClaimGivesTheRowBack(t *testing.T) {
 	b := newBench(t, AtMostOnce)
 	lost := func(booking string) (id, claimID uuid.UUID) {
 		id, claimID = b.ticket(booking), uuid.New()
-		must(b.Claim(t.Context(), id, claimID))(t)
+		must(b.Attempts().Claim(t.Context(), id, claimID))(t)
 		b.leaseRuns(id)
 		return id, claimID
 	}
 
 	id, mine := lost("lease over")
 	b.leaseRunsOut(id)
-	c := must(b.Claim(t.Context(), id, mine))(t)
+	c := must(b.Attempts().Claim(t.Context(), id, mine))(t)
 	require.NotNil(t, c.Row, "%+v", c)
 	require.Equal(t, []int{2, 1, 1}, []int{int(c.Token), c.Attempts, c.Row.Unresolved}, "a new claim of the first attempt")
 	require.Equal(t, testLease, c.LeaseLeft)
 
 	id, mine = lost("cancelled")
 	b.cancel("cancelled", 1)
-	require.Equal(t, Cancelled, must(b.Claim(t.Context(), id, mine))(t).Status)
+	require.Equal(t, Cancelled, must(b.Attempts().Claim(t.Context(), id, mine))(t).Status)
 
 	// A worker that was paused past its lease brings a 250 while the row is owned by
 	// a claim whose answer was lost.
@@ -231,10 +231,10 @@ func TestRepeatedClaimGivesTheRowBack(t *testing.T) {
 	id, mine = b.ticket("accepted"), uuid.New()
 	b.claim(id)
 	b.leaseRunsOut(id)
-	must(b.Claim(t.Context(), id, mine))(t)
+	must(b.Attempts().Claim(t.Context(), id, mine))(t)
 	b.leaseRuns(id)
-	require.True(t, must(b.Accepted(t.Context(), id, 1, "p"))(t).Flagged)
-	require.Equal(t, Sent, must(b.Claim(t.Context(), id, mine))(t).Status)
+	require.True(t, must(b.Attempts().Accepted(t.Context(), id, 1, "p"))(t).Flagged)
+	require.Equal(t, Sent, must(b.Attempts().Claim(t.Context(), id, mine))(t).Status)
 }
 
 func TestRepeatedClaimLeavesATakenOverRow(t *testing.T) {
@@ -243,7 +243,7 @@ func TestRepeatedClaimLeavesATakenOverRow(t *testing.T) {
 	for name, takeOver := range map[string]func(id uuid.UUID) error{
 		"alone": func(id uuid.UUID) error { b.claim(id); return nil },
 		"in a group": func(id uuid.UUID) error {
-			_, err := b.claimGroup(t.Context(), []claiming{{id, uuid.New()}})
+			_, err := b.Attempts().claimGroup(t.Context(), []claiming{{id, uuid.New()}})
 			return err
 		},
 		"in a batch": func(uuid.UUID) error {
@@ -252,11 +252,11 @@ func TestRepeatedClaimLeavesATakenOverRow(t *testing.T) {
 		},
 	} {
 		id, mine := b.ticket(name), uuid.New()
-		must(b.Claim(t.Context(), id, mine))(t)
+		must(b.Attempts().Claim(t.Context(), id, mine))(t)
 		b.leaseRunsOut(id)
 		require.NoError(t, takeOver(id), name)
 		b.leaseRuns(id)
-		c := must(b.Claim(t.Context(), id, mine))(t)
+		c := must(b.Attempts().Claim(t.Context(), id, mine))(t)
 		require.Nil(t, c.Row, name)
 		require.Equal(t, int64(2), c.Token, name)
 	}
@@ -264,11 +264,11 @@ func TestRepeatedClaimLeavesATakenOverRow(t *testing.T) {
 
 // claimDue claims the next rows as monolithd does.
 func (s *Store) claimDue(ctx context.Context, t contract.MailType, limit int, claimID uuid.UUID) ([]Claim, error) {
-	rows, err := s.NewCursor().Claimable(ctx, map[contract.MailType]int{t: limit}, nil)
+	rows, err := s.Attempts().NewCursor().Claimable(ctx, map[contract.MailType]int{t: limit}, nil)
 	if err != nil {
 		return nil, err
 	}
-	return s.ClaimEach(ctx, ids(rows), claimID)
+	return s.Attempts().ClaimEach(ctx, ids(rows), claimID)
 }
 
 // A worker that did not hear which emails it had claimed sends none of them.
@@ -280,7 +280,7 @@ func TestBatchIsGivenBack(t *testing.T) {
 	require.Len(t, must(b.claimDue(t.Context(), contract.TicketConfirmation, 1, claimID))(t), 1)
 	require.Len(t, must(b.claimDue(t.Context(), contract.TicketConfirmation, 1, uuid.New()))(t), 1)
 	for range 2 {
-		require.NoError(t, b.GiveBack(t.Context(), claimID))
+		require.NoError(t, b.Attempts().GiveBack(t.Context(), claimID))
 	}
 	require.Equal(t, Sending, b.get(others).Status)
 	again := must(b.claimDue(t.Context(), contract.TicketConfirmation, 10, uuid.New()))(t)
@@ -312,7 +312,7 @@ func TestClaimableReadsWhatClaimEachWins(t *testing.T) {
 	b.leaseRunsOut(abandoned)
 	read := func(limit int) (ids []uuid.UUID) {
 		limits := map[contract.MailType]int{contract.TicketConfirmation: limit, contract.Urgent: 10}
-		for _, r := range must(b.NewCursor().Claimable(t.Context(), limits, []uuid.UUID{known}))(t) {
+		for _, r := range must(b.Attempts().NewCursor().Claimable(t.Context(), limits, []uuid.UUID{known}))(t) {
 			require.Equal(t, b.get(r.ID).Recipient, r.Recipient)
 			ids = append(ids, r.ID)
 		}
@@ -323,13 +323,13 @@ func TestClaimableReadsWhatClaimEachWins(t *testing.T) {
 
 	claimID := uuid.New()
 	var won []uuid.UUID
-	for _, c := range must(b.ClaimEach(t.Context(), []uuid.UUID{first, held, abandoned, uuid.New()}, claimID))(t) {
+	for _, c := range must(b.Attempts().ClaimEach(t.Context(), []uuid.UUID{first, held, abandoned, uuid.New()}, claimID))(t) {
 		won = append(won, c.Row.ID)
 		b.leaseRuns(c.Row.ID)
 	}
 	require.ElementsMatch(t, []uuid.UUID{first, abandoned}, won)
 	require.Equal(t, []uuid.UUID{last}, read(10))
-	require.NoError(t, b.GiveBack(t.Context(), claimID))
+	require.NoError(t, b.Attempts().GiveBack(t.Context(), claimID))
 	require.Contains(t, read(10), first)
 }
 
@@ -337,11 +337,11 @@ func TestAClaimThatIsGivenBackCanKeepItsPlace(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	recalled, deferred, waiting := b.ticket("1"), b.ticket("2"), b.ticket("3")
-	for _, c := range must(b.ClaimEach(t.Context(), []uuid.UUID{recalled, deferred}, uuid.New()))(t) {
+	for _, c := range must(b.Attempts().ClaimEach(t.Context(), []uuid.UUID{recalled, deferred}, uuid.New()))(t) {
 		after := map[uuid.UUID]time.Duration{recalled: -time.Hour, deferred: time.Microsecond}[c.Row.ID]
-		require.Zero(t, must(b.Transient(t.Context(), c.Row.ID, c.Token, Refusal{Free: true, RetryAfter: after}))(t).Wait/time.Millisecond)
+		require.Zero(t, must(b.Attempts().Transient(t.Context(), c.Row.ID, c.Token, Refusal{Free: true, RetryAfter: after}))(t).Wait/time.Millisecond)
 	}
-	due := must(b.NewCursor().Claimable(t.Context(), map[contract.MailType]int{contract.TicketConfirmation: 3}, nil))(t)
+	due := must(b.Attempts().NewCursor().Claimable(t.Context(), map[contract.MailType]int{contract.TicketConfirmation: 3}, nil))(t)
 	require.Equal(t, []uuid.UUID{recalled, waiting, deferred}, ids(due))
 }
 
@@ -362,7 +362,7 @@ func TestTakeoverWaitsAfterTheDatabaseStarted(t *testing.T) {
 	require.Greater(t, c.Wait, 23*time.Hour)
 	require.Empty(t, must(slow.claimDue(t.Context(), contract.TicketConfirmation, 10, uuid.New()))(t))
 	slow.exec(`UPDATE notifications SET cancel_requested = true WHERE id = $1`, id)
-	require.Empty(t, must(slow.LeaseOver(t.Context(), 10))(t))
+	require.Empty(t, must(slow.Sweeps().LeaseOver(t.Context(), 10))(t))
 	require.Equal(t, Sending, b.get(id).Status)
 	require.Equal(t, Unknown, b.refusedClaim(id).Status, "with a lease that is shorter than the server's life")
 }
@@ -374,7 +374,7 @@ func TestLabDelay(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	inThreeDays := time.Now().Add(72 * time.Hour)
 	scheduled := func() []uuid.UUID {
-		return ids(must(b.Scheduled(t.Context(), contract.TicketConfirmation, 10))(t))
+		return ids(must(b.Sweeps().Scheduled(t.Context(), contract.TicketConfirmation, 10))(t))
 	}
 	insert := func(booking string) uuid.UUID {
 		reminder := ticket(booking)
@@ -392,15 +392,15 @@ func TestLabDelay(t *testing.T) {
 
 	b.exec(`UPDATE notifications SET send_after = send_after - interval '73 hours', next_attempt_at = next_attempt_at - interval '73 hours'`)
 	require.Equal(t, Claim{Status: Cancelled}, b.refusedClaim(cancelled))
-	require.Empty(t, must(b.OverdueIn(t.Context(), contract.TicketConfirmation, 0, 10))(t), "its message is not lost, but to come")
+	require.Empty(t, must(b.Sweeps().OverdueIn(t.Context(), contract.TicketConfirmation, 0, 10))(t), "its message is not lost, but to come")
 	require.Equal(t, []uuid.UUID{id}, scheduled())
 	require.Empty(t, scheduled(), "another process publishes the message")
 	b.exec(`UPDATE notifications SET rescued_at = now() - interval '5 seconds'`)
 	require.Equal(t, []uuid.UUID{id}, scheduled(), "that process died, or never got the response")
-	require.NoError(t, b.MarkPublished(t.Context(), []uuid.UUID{id}))
+	require.NoError(t, b.Intake().MarkPublished(t.Context(), []uuid.UUID{id}))
 	b.exec(`UPDATE notifications SET rescued_at = now() - interval '1 hour'`)
 	require.Empty(t, scheduled())
-	require.Equal(t, []uuid.UUID{id}, ids(must(b.OverdueIn(t.Context(), contract.TicketConfirmation, 0, 10))(t)), "from now on its message can be lost")
+	require.Equal(t, []uuid.UUID{id}, ids(must(b.Sweeps().OverdueIn(t.Context(), contract.TicketConfirmation, 0, 10))(t)), "from now on its message can be lost")
 	b.claim(id)
 }
 
@@ -412,7 +412,7 @@ func TestPostponedEmailsWait(t *testing.T) {
 	waits, sends, other := b.ticket("42"), b.insert(NewRow{
 		DedupeKey: "reminder:42", BookingID: "42", EventID: "reminder", Type: contract.TicketConfirmation, Channel: contract.Email, Generation: 1,
 	})[0].ID, b.ticket("43")
-	require.NoError(t, b.MarkPublished(t.Context(), []uuid.UUID{waits, sends, other}))
+	require.NoError(t, b.Intake().MarkPublished(t.Context(), []uuid.UUID{waits, sends, other}))
 	b.claim(sends)
 	b.exec(`UPDATE notifications SET send_after = now() + $1::interval WHERE booking_id = '42'`, years)
 	b.leaseRunsOut(sends)
@@ -421,7 +421,7 @@ func TestPostponedEmailsWait(t *testing.T) {
 	b.claim(other)
 
 	b.exec(`UPDATE notifications SET send_after = now() WHERE booking_id = '42'`)
-	require.Equal(t, []uuid.UUID{waits}, ids(must(b.Scheduled(t.Context(), contract.TicketConfirmation, 10))(t)))
+	require.Equal(t, []uuid.UUID{waits}, ids(must(b.Sweeps().Scheduled(t.Context(), contract.TicketConfirmation, 10))(t)))
 	b.claim(waits)
 	b.claim(sends)
 }
@@ -434,24 +434,24 @@ func TestForgetMail(t *testing.T) {
 	forget := func(id uuid.UUID) {
 		t.Helper()
 		tx := b.begin()
-		require.NoError(t, b.On(tx).ForgetMail(t.Context(), id))
+		require.NoError(t, b.On(tx).Resends().ForgetMail(t.Context(), id))
 		require.NoError(t, tx.Commit(t.Context()))
 	}
 	dead, open, sent := b.ticket("dead"), b.ticket("open"), b.ticket("sent")
 	for _, id := range []uuid.UUID{dead, open, sent} {
 		token := b.claim(id).Token
-		must(b.StoreRendered(t.Context(), id, token, []byte("broken")))(t)
+		must(b.Attempts().StoreRendered(t.Context(), id, token, []byte("broken")))(t)
 		switch id {
 		case dead:
-			must(b.Permanent(t.Context(), id, token, Refusal{Err: "550"}))(t)
-			must(b.Replay(t.Context(), id, 1))(t)
+			must(b.Attempts().Permanent(t.Context(), id, token, Refusal{Err: "550"}))(t)
+			must(b.Resends().Replay(t.Context(), id, 1))(t)
 		case open:
-			must(b.Ambiguous(t.Context(), id, token, "no reply"))(t) // waits, and may have left a copy
+			must(b.Attempts().Ambiguous(t.Context(), id, token, "no reply"))(t) // waits, and may have left a copy
 		case sent:
-			must(b.Accepted(t.Context(), id, token, "p"))(t)
+			must(b.Attempts().Accepted(t.Context(), id, token, "p"))(t)
 		}
 	}
-	require.Error(t, b.ForgetMail(t.Context(), dead))
+	require.Error(t, b.Resends().ForgetMail(t.Context(), dead))
 	require.Equal(t, "broken", string(b.get(dead).Rendered))
 	for _, id := range []uuid.UUID{dead, open, sent} {
 		forget(id)
@@ -460,7 +460,7 @@ func TestForgetMail(t *testing.T) {
 	require.Equal(t, "broken", string(b.get(open).Rendered))
 	require.Equal(t, "broken", string(b.get(sent).Rendered))
 	claimed := b.claim(dead)
-	require.Equal(t, "fixed", string(must(b.StoreRendered(t.Context(), dead, claimed.Token, []byte("fixed")))(t)))
+	require.Equal(t, "fixed", string(must(b.Attempts().StoreRendered(t.Context(), dead, claimed.Token, []byte("fixed")))(t)))
 }
 
 // A letter that was confirmed for one death is not taken for the next one's.
@@ -469,29 +469,29 @@ func TestEachDeathNeedsItsOwnDeadLetter(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	id := b.ticket("42")
 	die := func() {
-		must(b.Permanent(t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(t)
+		must(b.Attempts().Permanent(t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(t)
 	}
 	die()
-	first := must(b.DeadUnpublished(t.Context(), 0, 10))(t)
+	first := must(b.Sweeps().DeadUnpublished(t.Context(), 0, 10))(t)
 	require.Len(t, first, 1)
-	require.Empty(t, must(b.DeadUnpublished(t.Context(), time.Hour, 10))(t), "the worker gets its time first")
+	require.Empty(t, must(b.Sweeps().DeadUnpublished(t.Context(), time.Hour, 10))(t), "the worker gets its time first")
 
-	must(b.Replay(t.Context(), id, 1))(t)
+	must(b.Resends().Replay(t.Context(), id, 1))(t)
 	die()
-	require.NoError(t, b.MarkDLQPublished(t.Context(), first))
-	second := must(b.DeadUnpublished(t.Context(), 0, 10))(t)
+	require.NoError(t, b.Sweeps().MarkDLQPublished(t.Context(), first))
+	second := must(b.Sweeps().DeadUnpublished(t.Context(), 0, 10))(t)
 	require.Len(t, second, 1, "the second death is not marked by the first one's letter")
 
-	require.NoError(t, b.MarkDLQPublished(t.Context(), second))
-	require.Empty(t, must(b.DeadUnpublished(t.Context(), 0, 10))(t))
-	require.Equal(t, []uuid.UUID{id}, ids(must(b.DeadWhere(t.Context(), DeadFilter{}, After{}, 10))(t)))
+	require.NoError(t, b.Sweeps().MarkDLQPublished(t.Context(), second))
+	require.Empty(t, must(b.Sweeps().DeadUnpublished(t.Context(), 0, 10))(t))
+	require.Equal(t, []uuid.UUID{id}, ids(must(b.Rows().DeadWhere(t.Context(), DeadFilter{}, After{}, 10))(t)))
 }
 
 func TestIncidents(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtLeastOnce)
 	raise := func(incident string) bool {
-		return must(b.RaiseIncident(t.Context(), "lane-paused", "ticket", incident, "535"))(t)
+		return must(b.Incidents().RaiseIncident(t.Context(), "lane-paused", "ticket", incident, "535"))(t)
 	}
 	require.True(t, raise("1"))
 	require.False(t, raise("1"))
@@ -504,17 +504,17 @@ func TestOverdueGraceGrowsPerRow(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	id := b.ticket("42")
 	overdue := func() []uuid.UUID {
-		return ids(must(b.OverdueIn(t.Context(), contract.TicketConfirmation, time.Minute, 10))(t))
+		return ids(must(b.Sweeps().OverdueIn(t.Context(), contract.TicketConfirmation, time.Minute, 10))(t))
 	}
 	sinceRescue := func(d time.Duration) {
 		b.exec(`UPDATE notifications SET rescued_at = now() - $1::interval`, d)
 	}
 	require.Empty(t, overdue(), "due for less than the grace")
 	b.exec(`UPDATE notifications SET next_attempt_at = now() - interval '1 hour'`)
-	require.Equal(t, int64(1), must(b.CountDue(t.Context(), contract.TicketConfirmation))(t))
-	require.Zero(t, must(b.CountDue(t.Context(), contract.Marketing))(t))
-	require.Empty(t, must(b.OverdueIn(t.Context(), contract.Marketing, 0, 10))(t))
-	require.Empty(t, must(b.OverdueIn(t.Context(), contract.TicketConfirmation, 0, 0))(t), "none allowed")
+	require.Equal(t, int64(1), must(b.Sweeps().CountDue(t.Context(), contract.TicketConfirmation))(t))
+	require.Zero(t, must(b.Sweeps().CountDue(t.Context(), contract.Marketing))(t))
+	require.Empty(t, must(b.Sweeps().OverdueIn(t.Context(), contract.Marketing, 0, 10))(t))
+	require.Empty(t, must(b.Sweeps().OverdueIn(t.Context(), contract.TicketConfirmation, 0, 0))(t), "none allowed")
 	version := b.get(id).Version
 
 	require.Equal(t, []uuid.UUID{id}, overdue())
@@ -534,7 +534,7 @@ func TestOverdueGraceGrowsPerRow(t *testing.T) {
 	require.Empty(t, overdue())
 	hold := New(b.pool, testConfig(AtMostOnce))
 	b.exec(`UPDATE notifications SET rescued_at = NULL`)
-	require.Empty(t, must(hold.OverdueIn(t.Context(), contract.TicketConfirmation, time.Minute, 10))(t), "under at-most-once nobody may")
+	require.Empty(t, must(hold.Sweeps().OverdueIn(t.Context(), contract.TicketConfirmation, time.Minute, 10))(t), "under at-most-once nobody may")
 }
 
 func TestRetentionKeepsWhatSomebodyWaitsFor(t *testing.T) {
@@ -542,9 +542,9 @@ func TestRetentionKeepsWhatSomebodyWaitsFor(t *testing.T) {
 	b := newBench(t, AtLeastOnce)
 	sent, dead, pending := b.ticket("sent"), b.ticket("dead"), b.ticket("pending")
 	r := b.claim(sent)
-	must(b.StoreRendered(t.Context(), sent, r.Token, []byte("mail")))(t)
-	must(b.Accepted(t.Context(), sent, r.Token, "p"))(t)
-	must(b.Permanent(t.Context(), dead, b.claim(dead).Token, Refusal{Err: "550"}))(t)
+	must(b.Attempts().StoreRendered(t.Context(), sent, r.Token, []byte("mail")))(t)
+	must(b.Attempts().Accepted(t.Context(), sent, r.Token, "p"))(t)
+	must(b.Attempts().Permanent(t.Context(), dead, b.claim(dead).Token, Refusal{Err: "550"}))(t)
 	for i := range 3 {
 		b.cancel(fmt.Sprintf("absent-%d", i), 1)
 	}
@@ -552,9 +552,9 @@ func TestRetentionKeepsWhatSomebodyWaitsFor(t *testing.T) {
 	recent := b.cancel("recent", 1).Row.ID
 
 	week := 7 * 24 * time.Hour
-	require.Equal(t, int64(3), must(b.DeleteFinished(t.Context(), week, 3))(t), "in batches")
-	require.Equal(t, int64(1), must(b.DeleteFinished(t.Context(), week, 3))(t))
-	require.Zero(t, must(b.DeleteFinished(t.Context(), week, 3))(t))
+	require.Equal(t, int64(3), must(b.Sweeps().DeleteFinished(t.Context(), week, 3))(t), "in batches")
+	require.Equal(t, int64(1), must(b.Sweeps().DeleteFinished(t.Context(), week, 3))(t))
+	require.Zero(t, must(b.Sweeps().DeleteFinished(t.Context(), week, 3))(t))
 	for _, id := range []uuid.UUID{dead, pending, recent} {
 		b.get(id)
 	}
@@ -569,13 +569,13 @@ func TestListsAreRead(t *testing.T) {
 	var want []uuid.UUID
 	for i := range 5 {
 		id := b.ticket(fmt.Sprint(i))
-		must(b.Permanent(t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(t)
+		must(b.Attempts().Permanent(t.Context(), id, b.claim(id).Token, Refusal{Err: "550"}))(t)
 		want = append(want, id)
 	}
 	var got []uuid.UUID
 	var after After
 	for {
-		page := must(b.DeadWhere(t.Context(), DeadFilter{}, after, 2))(t)
+		page := must(b.Rows().DeadWhere(t.Context(), DeadFilter{}, after, 2))(t)
 		if len(page) == 0 {
 			break
 		}
@@ -592,8 +592,8 @@ func TestAskAgainNeedsALiveKey(t *testing.T) {
 	b := newBench(t, Idempotent)
 	id := b.ticket("42")
 	b.exec(`UPDATE notifications SET status = 'UNKNOWN', unsettled = 1, token = 9, first_claimed_at = now() - interval '24 hours'`)
-	require.False(t, must(b.AskAgain(t.Context(), id, 9, 23*time.Hour))(t).Applied)
-	require.True(t, must(b.AskAgain(t.Context(), id, 9, 25*time.Hour))(t).Applied)
+	require.False(t, must(b.Outcomes().AskAgain(t.Context(), id, 9, 23*time.Hour))(t).Applied)
+	require.True(t, must(b.Outcomes().AskAgain(t.Context(), id, 9, 25*time.Hour))(t).Applied)
 }
 
 func TestAlertOfAnUnknownMailIsResolved(t *testing.T) {
@@ -601,19 +601,19 @@ func TestAlertOfAnUnknownMailIsResolved(t *testing.T) {
 	b := newBench(t, AtMostOnce)
 	id, other := b.ticket("42"), b.ticket("43")
 	for _, id := range []uuid.UUID{id, other} {
-		r := must(b.Ambiguous(t.Context(), id, b.claim(id).Token, "no reply"))(t).Row
-		require.True(t, must(b.RaiseIncident(t.Context(), "mail-unknown", r.DedupeKey, "1", "?"))(t))
+		r := must(b.Attempts().Ambiguous(t.Context(), id, b.claim(id).Token, "no reply"))(t).Row
+		require.True(t, must(b.Incidents().RaiseIncident(t.Context(), "mail-unknown", r.DedupeKey, "1", "?"))(t))
 	}
-	require.Zero(t, must(b.ResolveUnknown(t.Context(), "mail-unknown"))(t))
-	must(b.Found(t.Context(), id, "p"))(t)
-	require.EqualValues(t, 1, must(b.ResolveUnknown(t.Context(), "mail-unknown"))(t))
-	require.Zero(t, must(b.ResolveUnknown(t.Context(), "mail-unknown"))(t), "once")
+	require.Zero(t, must(b.Outcomes().ResolveUnknown(t.Context(), "mail-unknown"))(t))
+	must(b.Outcomes().Found(t.Context(), id, "p"))(t)
+	require.EqualValues(t, 1, must(b.Outcomes().ResolveUnknown(t.Context(), "mail-unknown"))(t))
+	require.Zero(t, must(b.Outcomes().ResolveUnknown(t.Context(), "mail-unknown"))(t), "once")
 }
 
 func TestCount(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, AtMostOnce)
-	none, err := b.Count(t.Context(), contract.TicketConfirmation)
+	none, err := b.Rows().Count(t.Context(), contract.TicketConfirmation)
 	require.NoError(t, err)
 	require.Equal(t, Counts{}, none)
 
@@ -627,20 +627,20 @@ func TestCount(t *testing.T) {
 	b.claim(over)
 	b.leaseRunsOut(over)
 	dead := b.ticket("dead")
-	must(b.Permanent(t.Context(), dead, b.claim(dead).Token, Refusal{Err: "550"}))(t)
+	must(b.Attempts().Permanent(t.Context(), dead, b.claim(dead).Token, Refusal{Err: "550"}))(t)
 	unknown := b.ticket("unknown")
-	must(b.Ambiguous(t.Context(), unknown, b.claim(unknown).Token, "no reply"))(t)
+	must(b.Attempts().Ambiguous(t.Context(), unknown, b.claim(unknown).Token, "no reply"))(t)
 	b.exec(`UPDATE notifications SET changed_at = now() - interval '1 hour' WHERE id = $1`, unknown)
 	b.exec(`UPDATE notifications SET created_at = now() - interval '1 minute' WHERE booking_id = 'waits'`)
 
-	c, err := b.Count(t.Context(), contract.TicketConfirmation)
+	c, err := b.Rows().Count(t.Context(), contract.TicketConfirmation)
 	require.NoError(t, err)
 	require.InDelta(t, time.Hour, c.OldestUnknown, float64(time.Minute))
 	require.InDelta(t, time.Minute, c.OldestDue, float64(time.Minute))
 	require.GreaterOrEqual(t, c.OldestDue, time.Minute)
 	c.OldestUnknown, c.OldestDue = 0, 0
 	require.Equal(t, Counts{Waiting: 2, Due: 1, Sending: 2, LeasesExpired: 1, Unknown: 1, Dead: 1, DeadUnpublished: 1}, c)
-	others, err := b.Count(t.Context(), contract.Marketing)
+	others, err := b.Rows().Count(t.Context(), contract.Marketing)
 	require.NoError(t, err)
 	require.Equal(t, Counts{}, others)
 }
@@ -666,7 +666,7 @@ func TestALateMarkRewritesOnlyRowsThatStillWait(t *testing.T) {
 	b.exec(`UPDATE notifications SET send_after = now() WHERE id = $1`, postponed)
 	must(b.begin().Exec(t.Context(), `SELECT FROM notifications WHERE id = $1 FOR UPDATE`, locked))(t)
 
-	require.NoError(t, b.MarkWaiting(t.Context(), []uuid.UUID{waits, claimed, locked, postponed}))
+	require.NoError(t, b.Intake().MarkWaiting(t.Context(), []uuid.UUID{waits, claimed, locked, postponed}))
 	require.NotNil(t, b.get(waits).PublishedAt)
 	require.Equal(t, 1, b.number(`SELECT count(published_at) FROM notifications`))
 }

@@ -13,6 +13,9 @@ import (
 	"mailproof/system/contract/address"
 )
 
+// Suppressions keeps the addresses that get no marketing.
+type Suppressions struct{ table }
+
 // SuppressionReason says why an address gets no marketing.
 type SuppressionReason string
 
@@ -85,26 +88,9 @@ WHERE x.address_hash = ANY($1::text[]) ORDER BY array_position($2::text[], x.rea
 const sqlLift = `-- lift
 DELETE FROM suppressions x WHERE x.address_hash = ANY($1::text[]) AND ($2 = '' OR x.reason = $2)`
 
-const sqlSuppressedKeys = `-- suppressed_keys
-SELECT coalesce(array_agg(u.key), '{}') FROM unnest($1::text[]) AS u(key) WHERE ` + keyIsSuppressed
-
-// sqlInsertSuppressed: absent, suppressed → CANCELLED tombstone, which holds nothing about the person.
-const sqlInsertSuppressed = `-- insert_suppressed
-WITH hit AS (
-  SELECT u.id, u.key FROM unnest($2::uuid[], $3::text[]) AS u(id, key) WHERE ` + keyIsSuppressed + `
-), made AS (
-  INSERT INTO notifications
-    (id, dedupe_key, booking_id, campaign_id, type, channel, recipient, payload, status, generation, attempt_limit, cancel_requested, last_error)
-  SELECT id, key, '', $1, 'MARKETING', 'EMAIL', '', '{}', 'CANCELLED', 1, $4, true, '` + SuppressedError + `' FROM hit
-  ORDER BY key
-  ON CONFLICT DO NOTHING
-  RETURNING id
-)
-SELECT ARRAY(SELECT key FROM hit), (SELECT count(*) FROM made)`
-
 // Suppress stops marketing to the addresses, and returns how many of them were not suppressed before.
 // No claim that starts after it has returned wins an email of theirs. It may be repeated.
-func (s *Store) Suppress(ctx context.Context, reason SuppressionReason, addresses ...string) (int, error) {
+func (s Suppressions) Suppress(ctx context.Context, reason SuppressionReason, addresses ...string) (int, error) {
 	var hashes, shown []string
 	var other []bool
 	for _, a := range addresses {
@@ -119,7 +105,7 @@ func (s *Store) Suppress(ctx context.Context, reason SuppressionReason, addresse
 	return s.suppress(ctx, reason, hashes, shown, other)
 }
 
-func (s *Store) suppress(ctx context.Context, reason SuppressionReason, hashes, shown []string, other []bool) (int, error) {
+func (s Suppressions) suppress(ctx context.Context, reason SuppressionReason, hashes, shown []string, other []bool) (int, error) {
 	made, err := scalar[int](ctx, s.db, sqlSuppress, hashes, shown, other, reason, SuppressionReasons())
 	if err != nil {
 		return 0, fmt.Errorf("suppress: %w", err)
@@ -127,9 +113,9 @@ func (s *Store) suppress(ctx context.Context, reason SuppressionReason, hashes, 
 	return made, nil
 }
 
-// SuppressRecipient is [Store.Suppress] for the recipient of an email. If its row has no address any
+// SuppressRecipient is [Suppressions.Suppress] for the recipient of an email. If its row has no address any
 // more, it takes sentTo, or else the hash in a campaign's key. With neither it does nothing.
-func (s *Store) SuppressRecipient(ctx context.Context, reason SuppressionReason, key, sentTo string) error {
+func (s Suppressions) SuppressRecipient(ctx context.Context, reason SuppressionReason, key, sentTo string) error {
 	recipient, err := scalar[string](ctx, s.db, sqlRecipientOf, key)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return fmt.Errorf("suppress the recipient of %s: %w", key, err)
@@ -146,8 +132,8 @@ func (s *Store) SuppressRecipient(ctx context.Context, reason SuppressionReason,
 }
 
 // suppressBounced comes before the transition: after it, a crash would lose the bounce.
-func (s *Store) suppressBounced(ctx context.Context, id uuid.UUID) error {
-	rows, err := s.ByIDs(ctx, []uuid.UUID{id})
+func (s Suppressions) suppressBounced(ctx context.Context, id uuid.UUID) error {
+	rows, err := Rows{table: s.table}.ByIDs(ctx, []uuid.UUID{id})
 	if err != nil || len(rows) == 0 {
 		return err
 	}
@@ -155,7 +141,7 @@ func (s *Store) suppressBounced(ctx context.Context, id uuid.UUID) error {
 }
 
 // SuppressionOf returns nil for an address that is not suppressed.
-func (s *Store) SuppressionOf(ctx context.Context, addr string) (*Suppression, error) {
+func (s Suppressions) SuppressionOf(ctx context.Context, addr string) (*Suppression, error) {
 	found, err := s.suppressions(ctx, sqlSuppressionOf, address.Hashes(addr), SuppressionReasons())
 	if len(found) == 0 {
 		return nil, err
@@ -163,7 +149,7 @@ func (s *Store) SuppressionOf(ctx context.Context, addr string) (*Suppression, e
 	return &found[0], nil
 }
 
-func (s *Store) suppressions(ctx context.Context, sql string, args ...any) ([]Suppression, error) {
+func (s Suppressions) suppressions(ctx context.Context, sql string, args ...any) ([]Suppression, error) {
 	res, err := s.db.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, fmt.Errorf("read suppressions: %w", err)
@@ -177,45 +163,10 @@ func (s *Store) suppressions(ctx context.Context, sql string, args ...any) ([]Su
 
 // Lift lets an address get marketing again, and reports whether that changed anything. With a reason,
 // it lifts only a suppression for that reason. Emails that were cancelled stay so.
-func (s *Store) Lift(ctx context.Context, addr string, only SuppressionReason) (bool, error) {
+func (s Suppressions) Lift(ctx context.Context, addr string, only SuppressionReason) (bool, error) {
 	tag, err := s.db.Exec(ctx, sqlLift, address.Hashes(addr), only)
 	if err != nil {
 		return false, fmt.Errorf("lift a suppression: %w", err)
 	}
 	return tag.RowsAffected() > 0, nil
-}
-
-// SuppressedKeys returns the keys of a campaign whose address is suppressed.
-func (s *Store) SuppressedKeys(ctx context.Context, keys []string) ([]string, error) {
-	found, err := scalar[[]string](ctx, s.db, sqlSuppressedKeys, keys)
-	if err != nil {
-		return nil, fmt.Errorf("find suppressed addresses: %w", err)
-	}
-	return found, nil
-}
-
-// InsertSuppressed is [Store.SuppressedKeys] that also leaves a tombstone for each such key without
-// a row. Call it before [Store.Insert], which then stores neither the address nor its text.
-func (s *Store) InsertSuppressed(ctx context.Context, campaignID string, keys []string) (found []string, made int, err error) {
-	ids := make([]uuid.UUID, len(keys))
-	for i := range ids {
-		ids[i] = uuid.NewV7()
-	}
-	res, err := s.db.Query(ctx, sqlInsertSuppressed, campaignID, binary(ids), keys, s.cfg.MaxAttempts)
-	if err == nil {
-		_, err = pgx.ForEachRow(res, []any{&found, &made}, func() error { return nil })
-	}
-	if err != nil {
-		return nil, 0, fmt.Errorf("leave out suppressed addresses: %w", err)
-	}
-	return found, made, nil
-}
-
-// scalar reads the one value that a statement returns.
-func scalar[T any](ctx context.Context, db DB, sql string, args ...any) (value T, err error) {
-	res, err := db.Query(ctx, sql, args...)
-	if err != nil {
-		return value, err
-	}
-	return pgx.CollectExactlyOneRow(res, pgx.RowTo[T])
 }

@@ -15,10 +15,18 @@ import (
 	"mailproof/system/platform/pgsession"
 )
 
+// Sweeps finds the rows that time has made due, overdue, expired or old enough to delete. schedule.go has those that
+// were requested for a later time.
+type Sweeps struct {
+	table
+	timers
+	policies
+}
+
 // LeaseOver turns SENDING rows past their lease that nobody may claim into
 // UNKNOWN (or SENT when a late 250 was flagged), at most limit of them.
-func (s *Store) LeaseOver(ctx context.Context, limit int) ([]Row, error) {
-	rows, err := s.sweep(ctx, sqlLeaseOverBatch, limit, s.cfg.Lease, s.resendable)
+func (s Sweeps) LeaseOver(ctx context.Context, limit int) ([]Row, error) {
+	rows, err := s.sweep(ctx, sqlLeaseOverBatch, limit, s.lease, s.resendable)
 	if err != nil {
 		return nil, fmt.Errorf("lease over: %w", err)
 	}
@@ -30,7 +38,7 @@ func (s *Store) LeaseOver(ctx context.Context, limit int) ([]Row, error) {
 // wake-up message is lost. Each returned row counts as recovered and is not returned
 // again before its new grace, so a sweeper that dies before it has published delays the
 // recovery and duplicates no message.
-func (s *Store) OverdueIn(ctx context.Context, t contract.MailType, grace time.Duration, limit int) ([]Row, error) {
+func (s Sweeps) OverdueIn(ctx context.Context, t contract.MailType, grace time.Duration, limit int) ([]Row, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -41,7 +49,7 @@ func (s *Store) OverdueIn(ctx context.Context, t contract.MailType, grace time.D
 	if len(waiting) >= limit {
 		return waiting, nil
 	}
-	leases, err := s.sweep(ctx, sqlOverdueLease, limit-len(waiting), s.cfg.Lease, s.resendable, grace, string(t))
+	leases, err := s.sweep(ctx, sqlOverdueLease, limit-len(waiting), s.lease, s.resendable, grace, string(t))
 	if err != nil {
 		return nil, fmt.Errorf("overdue leases of %s: %w", t, err)
 	}
@@ -58,7 +66,7 @@ func withoutReminders(sql string, t contract.MailType) string {
 
 // sweep runs a statement that changes up to limit rows, which is its $1. One row that Postgres rejects must not
 // keep the others waiting, so they are then taken one by one. It returns the error only if it changed none.
-func (s *Store) sweep(ctx context.Context, sql string, limit int, args ...any) ([]Row, error) {
+func (s Sweeps) sweep(ctx context.Context, sql string, limit int, args ...any) ([]Row, error) {
 	rows, err := s.attempt(ctx, sql, append([]any{limit}, args...))
 	next := strings.Replace(s.statement(sql), "LIMIT $1", "OFFSET $1 LIMIT 1", 1)
 	for passed := 0; rejects(err) && len(rows)+passed < limit; {
@@ -76,11 +84,11 @@ func (s *Store) sweep(ctx context.Context, sql string, limit int, args ...any) (
 }
 
 // attempt runs a statement whose failure must not end the caller's transaction.
-func (s *Store) attempt(ctx context.Context, sql string, args []any) (rows []Row, err error) {
+func (s Sweeps) attempt(ctx context.Context, sql string, args []any) (rows []Row, err error) {
 	if _, inside := s.db.(pgx.Tx); !inside {
 		return s.rows(ctx, sql, args...)
 	}
-	err = s.atomically(ctx, func(s *Store) error {
+	err = s.atomically(ctx, func(s table) error {
 		rows, err = s.rows(ctx, sql, args...)
 		return err
 	})
@@ -93,7 +101,7 @@ func rejects(err error) bool {
 }
 
 // CountDue counts the waiting rows of one type that are due now, and should have a message.
-func (s *Store) CountDue(ctx context.Context, t contract.MailType) (int64, error) {
+func (s Sweeps) CountDue(ctx context.Context, t contract.MailType) (int64, error) {
 	res, err := s.db.Query(ctx, withoutReminders(sqlCountDue, t), string(t))
 	if err != nil {
 		return 0, fmt.Errorf("count due %s: %w", t, err)
@@ -106,7 +114,7 @@ func (s *Store) CountDue(ctx context.Context, t contract.MailType) (int64, error
 }
 
 // DeadUnpublished lists DEAD rows whose dead letter and alert are not confirmed.
-func (s *Store) DeadUnpublished(ctx context.Context, olderThan time.Duration, limit int) ([]Row, error) {
+func (s Sweeps) DeadUnpublished(ctx context.Context, olderThan time.Duration, limit int) ([]Row, error) {
 	rows, err := s.rows(ctx, sqlDeadUnpublished, olderThan, limit)
 	if err != nil {
 		return nil, fmt.Errorf("list dead rows without a confirmed dead letter: %w", err)
@@ -117,7 +125,7 @@ func (s *Store) DeadUnpublished(ctx context.Context, olderThan time.Duration, li
 // MarkDLQPublished records that the dead letter and the alert of each row are confirmed. It marks
 // only the version that was read: a row that was replayed and became DEAD again needs a new dead
 // letter.
-func (s *Store) MarkDLQPublished(ctx context.Context, rows []Row) error {
+func (s Sweeps) MarkDLQPublished(ctx context.Context, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -133,26 +141,10 @@ func (s *Store) MarkDLQPublished(ctx context.Context, rows []Row) error {
 
 // Expire ends waiting rows past their expires_at, at most limit of them:
 // EXPIRED, or UNKNOWN when an attempt is unresolved.
-func (s *Store) Expire(ctx context.Context, limit int) ([]Row, error) {
+func (s Sweeps) Expire(ctx context.Context, limit int) ([]Row, error) {
 	rows, err := s.sweep(ctx, sqlExpireBatch, limit)
 	if err != nil {
 		return nil, fmt.Errorf("expire: %w", err)
-	}
-	return rows, nil
-}
-
-// After is a place in a list that is ordered by the last transition; the zero
-// value is its start.
-type After struct {
-	ChangedAt time.Time
-	ID        uuid.UUID
-}
-
-// UnknownRows lists UNKNOWN rows that are not discarded, the longest unknown first (OB-07).
-func (s *Store) UnknownRows(ctx context.Context, after After, limit int) ([]Row, error) {
-	rows, err := s.rows(ctx, sqlListUnknown, after.ChangedAt, after.ID, limit)
-	if err != nil {
-		return nil, fmt.Errorf("list unknown rows: %w", err)
 	}
 	return rows, nil
 }
@@ -161,26 +153,10 @@ func (s *Store) UnknownRows(ctx context.Context, after After, limit int) ([]Row,
 // transition is older than keep, and says how many. keep must exceed the
 // broker's retention: a key that is gone can be sent again (A2-13, C-11).
 // The ids of campaigns and the cancellations of bookings stay for ever.
-func (s *Store) DeleteFinished(ctx context.Context, keep time.Duration, limit int) (int64, error) {
+func (s Sweeps) DeleteFinished(ctx context.Context, keep time.Duration, limit int) (int64, error) {
 	tag, err := s.db.Exec(ctx, sqlDeleteFinished, keep, limit)
 	if err != nil {
 		return 0, fmt.Errorf("delete finished rows for %s: %w", keep, err)
 	}
 	return tag.RowsAffected(), nil
-}
-
-// MarkUnacked records that a worker still holds the messages of these rows. [Store.OverdueIn] then leaves them
-// alone for another grace. It does not write a row whose grace began less than minAge ago.
-func (s *Store) MarkUnacked(ctx context.Context, ids []uuid.UUID, minAge time.Duration) error {
-	if _, err := s.db.Exec(ctx, sqlMarkUnacked, binary(ids), minAge); err != nil {
-		return fmt.Errorf("mark %d emails as held by a worker: %w", len(ids), err)
-	}
-	return nil
-}
-
-// MarkDelayed records that the message of a waiting row returns from a retry queue only after delay, which may be long
-// after the row is due. The grace of [Store.OverdueIn] begins then.
-func (s *Store) MarkDelayed(ctx context.Context, id uuid.UUID, delay time.Duration) error {
-	_, err := s.db.Exec(ctx, sqlMarkDelayed, id, delay)
-	return wrapID("mark as delayed", id, err)
 }

@@ -22,7 +22,9 @@ func TestARowThatRejectsChangesKeepsNoOtherFromTheSweeper(t *testing.T) {
 	first, damaged, last := b.ticket("41"), b.ticket("42"), b.ticket("43")
 	b.exec(`UPDATE notifications SET next_attempt_at = now() - interval '1 hour', created_at = now() - interval '1 hour', changed_at = now() - interval '1 hour'`)
 	b.damageBooking42()
-	overdue := func() ([]Row, error) { return b.OverdueIn(t.Context(), contract.TicketConfirmation, time.Minute, 10) }
+	overdue := func() ([]Row, error) {
+		return b.Sweeps().OverdueIn(t.Context(), contract.TicketConfirmation, time.Minute, 10)
+	}
 
 	require.ElementsMatch(t, []uuid.UUID{first, last}, ids(must(overdue())(t)))
 	_, err := overdue()
@@ -43,7 +45,7 @@ func TestLeasesBesideADamagedRowEndWithTheirEvents(t *testing.T) {
 	b.exec(`UPDATE notifications SET late_accepted = true, late_provider_id = 'p' || booking_id`)
 	b.damageBooking42()
 
-	require.Equal(t, []uuid.UUID{all[0], all[2]}, ids(must(b.LeaseOver(t.Context(), 10))(t)))
+	require.Equal(t, []uuid.UUID{all[0], all[2]}, ids(must(b.Sweeps().LeaseOver(t.Context(), 10))(t)))
 	require.Equal(t, []contract.MailEventType{contract.EmailSent, contract.EmailSent}, b.told())
 }
 
@@ -56,22 +58,22 @@ func TestEmailsBesideADamagedRowExpireWithTheirEvents(t *testing.T) {
 	b.damageBooking42()
 
 	tx := b.begin()
-	require.ElementsMatch(t, []uuid.UUID{first, last}, ids(must(b.On(tx).Expire(t.Context(), 10))(t)))
+	require.ElementsMatch(t, []uuid.UUID{first, last}, ids(must(b.On(tx).Sweeps().Expire(t.Context(), 10))(t)))
 	require.NoError(t, tx.Commit(t.Context()))
 	require.Equal(t, []contract.MailEventType{contract.EmailFailed, contract.EmailFailed}, b.told())
-	_, err := b.Expire(t.Context(), 10)
+	_, err := b.Sweeps().Expire(t.Context(), 10)
 	require.ErrorContains(t, err, "index is corrupted")
 }
 
 func TestTheGraceBeginsWhenADelayedMessageReturns(t *testing.T) {
 	t.Parallel()
 	b, ctx := newBench(t, AtLeastOnce), t.Context()
-	made := must(b.Insert(ctx, []NewRow{ticket("delayed"), ticket("lost")}))(t)
-	require.NoError(t, b.MarkDelayed(ctx, made[0].ID, 2*time.Hour))
-	require.NoError(t, b.MarkUnacked(ctx, []uuid.UUID{made[0].ID}, 0))
+	made := must(b.Intake().Insert(ctx, []NewRow{ticket("delayed"), ticket("lost")}))(t)
+	require.NoError(t, b.Attempts().MarkDelayed(ctx, made[0].ID, 2*time.Hour))
+	require.NoError(t, b.Attempts().MarkUnacked(ctx, []uuid.UUID{made[0].ID}, 0))
 	overdueAfter := func(passed time.Duration) (bookings []string) {
 		b.exec(`UPDATE notifications SET created_at = created_at - $1::interval, rescued_at = rescued_at - $1::interval`, passed)
-		for _, row := range must(b.OverdueIn(ctx, contract.TicketConfirmation, time.Minute, 10))(t) {
+		for _, row := range must(b.Sweeps().OverdueIn(ctx, contract.TicketConfirmation, time.Minute, 10))(t) {
 			bookings = append(bookings, row.BookingID)
 		}
 		return bookings
@@ -87,8 +89,8 @@ func TestTheSweeperReadsNoUnreleasedReminder(t *testing.T) {
 	fillWithReminders(t, b.pool, reminders)
 	b.exec(`UPDATE notifications SET published_at = now() WHERE dedupe_key = 'request:r9000'`)
 	e := explaintest.New(t, b.begin(), "unreleased reminders", reminders)
-	s := &Store{db: e, cfg: b.cfg}
-	require.EqualValues(t, 1, must(s.CountDue(ctx, contract.Transactional))(t))
-	require.Len(t, must(s.OverdueIn(ctx, contract.Transactional, time.Second, batch))(t), 1)
+	s := New(nil, b.cfg).over(e)
+	require.EqualValues(t, 1, must(s.Sweeps().CountDue(ctx, contract.Transactional))(t))
+	require.Len(t, must(s.Sweeps().OverdueIn(ctx, contract.Transactional, time.Second, batch))(t), 1)
 	e.Check(func(string) int64 { return batch })
 }

@@ -38,7 +38,7 @@ FROM outbox o WHERE o.event_id = ANY(ARRAY(
 ORDER BY o.id`
 
 // ByBooking lists the emails of a booking, the oldest first, at most limit.
-func (s *Store) ByBooking(ctx context.Context, booking string, limit int) ([]Row, error) {
+func (s Rows) ByBooking(ctx context.Context, booking string, limit int) ([]Row, error) {
 	rows, err := s.rows(ctx, sqlListByBooking, booking, limit)
 	if err != nil {
 		return nil, fmt.Errorf("emails of booking %s: %w", booking, err)
@@ -53,7 +53,7 @@ type BookingCancel struct {
 }
 
 // CancelOf returns the booking's cancellation, or nil if none was received.
-func (s *Store) CancelOf(ctx context.Context, booking string) (*BookingCancel, error) {
+func (s Rows) CancelOf(ctx context.Context, booking string) (*BookingCancel, error) {
 	res, err := s.db.Query(ctx, sqlCancelOf, booking)
 	if err != nil {
 		return nil, fmt.Errorf("cancellation of booking %s: %w", booking, err)
@@ -78,8 +78,8 @@ type RaisedAlert struct {
 }
 
 // AlertsOf lists the alerts of the kinds about a key, the oldest first.
-func (s *Store) AlertsOf(ctx context.Context, kinds []string, key string) ([]RaisedAlert, error) {
-	return timelineOf[RaisedAlert](ctx, s, "alerts of "+key, sqlAlertsOf, kinds, key)
+func (s Rows) AlertsOf(ctx context.Context, kinds []string, key string) ([]RaisedAlert, error) {
+	return timelineOf[RaisedAlert](ctx, s.table, "alerts of "+key, sqlAlertsOf, kinds, key)
 }
 
 // OutboxEvent is a mail event in table outbox.
@@ -94,14 +94,14 @@ type OutboxEvent struct {
 
 // MailEventsOf lists the mail events of a row that the outbox still has. The store
 // must be one that writes them: else there may be no such table.
-func (s *Store) MailEventsOf(ctx context.Context, r Row) ([]OutboxEvent, error) {
-	if s.cfg.topicOfRow() == "" {
+func (s Rows) MailEventsOf(ctx context.Context, r Row) ([]OutboxEvent, error) {
+	if s.topic == "" {
 		return nil, nil
 	}
-	return timelineOf[OutboxEvent](ctx, s, "mail events of "+r.DedupeKey, sqlMailEventsOf, r.ID)
+	return timelineOf[OutboxEvent](ctx, s.table, "mail events of "+r.DedupeKey, sqlMailEventsOf, r.ID)
 }
 
-func timelineOf[T any](ctx context.Context, s *Store, what, sql string, args ...any) ([]T, error) {
+func timelineOf[T any](ctx context.Context, s table, what, sql string, args ...any) ([]T, error) {
 	res, err := s.db.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)

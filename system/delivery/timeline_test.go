@@ -33,7 +33,7 @@ func TestLeaseIsTakenOverWithoutTheLogPosition(t *testing.T) {
 	token := b.claim(id).Token
 	b.leaseRunsOut(id)
 	b.awaitTrue(`SELECT accepts_writes_since() + $1::interval < now()`, cfg.Lease)
-	require.Equal(t, token+1, must(b.Claim(t.Context(), id, uuid.New()))(t).Row.Token)
+	require.Equal(t, token+1, must(b.Attempts().Claim(t.Context(), id, uuid.New()))(t).Row.Token)
 }
 
 func TestUpgradeKeepsTheTimeline(t *testing.T) {

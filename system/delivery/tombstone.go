@@ -48,7 +48,7 @@ func (l *lateRequests) add(found Row, request NewRow) {
 	l.hashes = append(l.hashes, address.Hash(address.Canonical(request.Recipient)))
 }
 
-func (s *Store) noteLateRequests(ctx context.Context, l lateRequests) error {
+func (s Intake) noteLateRequests(ctx context.Context, l lateRequests) error {
 	if len(l.keys) == 0 {
 		return nil
 	}

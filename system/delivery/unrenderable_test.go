@@ -24,6 +24,6 @@ func TestARowKeepsItsFirstFailureToRenderUntilItIsReplayed(t *testing.T) {
 	require.Equal(t, first, claimed.UnrenderableSince)
 	require.Equal(t, 1, claimed.Attempts)
 
-	must(b.Permanent(ctx, id, claimed.Token, Refusal{Err: "no template"}))(t)
-	require.Nil(t, must(b.Replay(ctx, id, 1))(t).Row.UnrenderableSince)
+	must(b.Attempts().Permanent(ctx, id, claimed.Token, Refusal{Err: "no template"}))(t)
+	require.Nil(t, must(b.Resends().Replay(ctx, id, 1))(t).Row.UnrenderableSince)
 }

@@ -15,7 +15,7 @@ SELECT ARRAY(SELECT n.id FROM notifications n
 // EndUnsendable ends the waiting emails among ids that are expired, cancelled, suppressed or of a stopped campaign, as
 // their claims would. It returns all settled rows among ids, including those that were settled before, so that a
 // repeated call still tells which ones need an alert. It skips a row that another transaction holds.
-func (s *Store) EndUnsendable(ctx context.Context, ids []uuid.UUID) (settled []Row, err error) {
+func (s Attempts) EndUnsendable(ctx context.Context, ids []uuid.UUID) (settled []Row, err error) {
 	found, err := scalar[[]uuid.UUID](ctx, s.db, sqlUnsendable, binary(ids))
 	if err != nil {
 		return nil, fmt.Errorf("find the unsendable ones of %d emails: %w", len(ids), err)
@@ -28,7 +28,7 @@ func (s *Store) EndUnsendable(ctx context.Context, ids []uuid.UUID) (settled []R
 			return nil, fmt.Errorf("end %d unsendable emails: %w", len(found), err)
 		}
 	}
-	rows, err := s.ByIDs(ctx, found)
+	rows, err := Rows{table: s.table}.ByIDs(ctx, found)
 	if err != nil {
 		return nil, err
 	}

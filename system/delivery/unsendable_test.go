@@ -14,17 +14,17 @@ func TestEndUnsendableReturnsEveryRowThatNeedsNoProvider(t *testing.T) {
 	expired := b.ticket("expired")
 	sending := b.claim(b.ticket("sending")).ID
 	unresolved := b.claim(b.ticket("unresolved"))
-	must(b.Ambiguous(ctx, unresolved.ID, unresolved.Token, "no reply"))(t)
+	must(b.Attempts().Ambiguous(ctx, unresolved.ID, unresolved.Token, "no reply"))(t)
 	b.exec(`UPDATE notifications SET expires_at = now()`)
 	sent := b.claim(b.ticket("sent"))
-	must(b.Accepted(ctx, sent.ID, sent.Token, "p"))(t)
+	must(b.Attempts().Accepted(ctx, sent.ID, sent.Token, "p"))(t)
 	stopped := b.insert(offerTo("stopped", "anna@example.com"))[0].ID
-	require.NoError(t, b.StopCampaign(ctx, "stopped"))
+	require.NoError(t, b.Campaigns().StopCampaign(ctx, "stopped"))
 	ids := []uuid.UUID{expired, sending, unresolved.ID, sent.ID, stopped, b.ticket("live"), uuid.New()}
 
 	for range 2 { // the first reply may be lost
 		got := map[uuid.UUID]Status{}
-		for _, r := range must(b.EndUnsendable(ctx, ids))(t) {
+		for _, r := range must(b.Attempts().EndUnsendable(ctx, ids))(t) {
 			got[r.ID] = r.Status
 		}
 		require.Equal(t, map[uuid.UUID]Status{expired: Expired, unresolved.ID: Unknown, sent.ID: Sent, stopped: Cancelled}, got)

@@ -23,7 +23,7 @@ type claimingStore struct {
 // StoreRendered keeps an email with attachments out of the shared statement, which it would delay.
 func (c claimingStore) StoreRendered(ctx context.Context, id uuid.UUID, token int64, mail []byte) ([]byte, error) {
 	if len(mail) > 64<<10 {
-		return c.Store.StoreRendered(ctx, id, token, mail)
+		return c.Attempts.StoreRendered(ctx, id, token, mail)
 	}
 	return c.BatchingStore.StoreRendered(ctx, id, token, mail)
 }
@@ -108,7 +108,7 @@ func (s *Service) commitClaims(
 			won, err = s.claimStanding(ctx, tx, ids)
 		}
 		if len(accepted) > 0 && err == nil { // last, so that these rows are not locked while a claim waits
-			recorded, err = s.emails.On(tx).AcceptEach(ctx, accepted)
+			recorded, err = s.emails.On(tx).Attempts().AcceptEach(ctx, accepted)
 		}
 		return err
 	})
@@ -121,7 +121,7 @@ func (s *Service) commitClaims(
 // claimStanding claims emails, and keeps requests and those whose order is still PLACED (A1-05, C-03).
 func (s *Service) claimStanding(ctx context.Context, tx pgx.Tx, ids []uuid.UUID) (won []delivery.Claim, err error) {
 	emails := s.emails.On(tx)
-	claims, err := emails.ClaimEach(ctx, ids, s.unsure)
+	claims, err := emails.Attempts().ClaimEach(ctx, ids, s.unsure)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func (s *Service) giveBack(ctx context.Context) error {
 	if _, err := s.pool.Exec(ctx, awaitClaimSQL, s.unsureRows); err != nil {
 		return err
 	}
-	err := s.emails.GiveBack(ctx, s.unsure)
+	err := s.emails.Attempts().GiveBack(ctx, s.unsure)
 	if err == nil {
 		s.unsure = uuid.Nil()
 	}
@@ -179,9 +179,9 @@ func (s *Service) giveBack(ctx context.Context) error {
 // withdraw cancels all emails of an order that was cancelled or deleted without them, and ends
 // the claim of this one. Nothing was sent under it.
 func withdraw(ctx context.Context, emails *delivery.Store, c delivery.Claim) error {
-	if _, err := emails.Cancel(ctx, cancellation(c.Row.BookingID)); err != nil {
+	if _, err := emails.Intake().Cancel(ctx, cancellation(c.Row.BookingID)); err != nil {
 		return err
 	}
-	_, err := emails.Transient(ctx, c.Row.ID, c.Token, delivery.Refusal{Err: "the order was cancelled or deleted", Free: true})
+	_, err := emails.Attempts().Transient(ctx, c.Row.ID, c.Token, delivery.Refusal{Err: "the order was cancelled or deleted", Free: true})
 	return err
 }

@@ -46,7 +46,7 @@ func (s *Service) checkTables(ctx context.Context) error {
 func (o Operator) Dead() dlq.Operator {
 	s := o.s
 	return dlq.Operator{Store: s.emails, DB: s.pool, Attempts: s.cfg.MaxAttempts, Syncer: dlq.Syncer{
-		Queue: noDeadLetters{}, Rows: s.emails, Discards: dlq.Audit{DB: s.pool}, Messages: s.messages, Count: s.metrics, Log: s.log,
+		Queue: noDeadLetters{}, Rows: s.emails.Rows(), Discards: dlq.Audit{DB: s.pool}, Messages: s.messages, Count: s.metrics, Log: s.log,
 		Timeout: s.cfg.StatementTimeout,
 	}}
 }

@@ -178,7 +178,7 @@ func (s *Service) Cancel(ctx context.Context, id string) (o Order, err error) {
 		case tag.RowsAffected() == 0:
 			return ErrNotFound
 		}
-		if emails, err = s.emails.On(tx).Cancel(ctx, cancellation(id)); err != nil {
+		if emails, err = s.emails.On(tx).Intake().Cancel(ctx, cancellation(id)); err != nil {
 			return err
 		}
 		o, err = read(ctx, tx, id)

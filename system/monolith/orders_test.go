@@ -104,7 +104,7 @@ func TestOrderStoresItsEmailAsTheStoreWould(t *testing.T) {
 	s.exec(`DELETE FROM notifications`)
 	payload, err := json.Marshal(ordered)
 	require.NoError(t, err)
-	_, err = s.emails.Insert(t.Context(), []delivery.NewRow{{
+	_, err = s.emails.Intake().Insert(t.Context(), []delivery.NewRow{{
 		DedupeKey: "ticket:o1", BookingID: "o1", EventID: "order:o1", Generation: 1,
 		Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: ordered.Recipient, Payload: payload,
 	}})

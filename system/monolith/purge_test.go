@@ -65,13 +65,13 @@ func TestPurgeTakesOnlyWhatIsDecidedAndDue(t *testing.T) {
 		require.NoError(t, parked.Operator{DB: s.pool}.Discard(ctx, parked.Event{ID: event}, parked.Audit{}))
 	}
 	for i, key := range []string{"earlier", "due", "young", "open", "replayed", "twice"} {
-		ok(s.emails.Request(ctx, contract.Request{
+		ok(s.emails.Requests().Request(ctx, contract.Request{
 			Key: key, To: "a@example.test", Template: "reset", Data: `{"code":"secret"}`, Attachments: []contract.Attachment{{Filename: "secret", Content: []byte("x")}},
 		}, key == "twice"))
 		if i < 4 {
 			require.NoError(t, parked.Park(ctx, s.pool, parked.Event{Topic: key, Body: []byte("secret"), Reason: "secret"}))
-			ok(s.emails.RaiseIncident(ctx, string(alerts.EventParked), key+"/0/0", parked.Digest([]byte("secret")), "secret"))
-			ok(s.emails.RaiseIncident(ctx, string(alerts.MailDead), "request:"+key, "", "secret"))
+			ok(s.emails.Incidents().RaiseIncident(ctx, string(alerts.EventParked), key+"/0/0", parked.Digest([]byte("secret")), "secret"))
+			ok(s.emails.Incidents().RaiseIncident(ctx, string(alerts.MailDead), "request:"+key, "", "secret"))
 		}
 	}
 	ok(dead.SendAgain(ctx, about("twice")))
@@ -102,7 +102,7 @@ func TestPurgeTakesOnlyWhatIsDecidedAndDue(t *testing.T) {
 	report, err = purger.All(ctx, false)
 	require.NoError(t, err)
 	require.Equal(t, retention.PurgeReport{Messages: 1, ParkedEvents: 1, Later: 2}, report)
-	ok(s.emails.DeleteFinished(ctx, 0, 10)) // the first sending of "twice", which kept the file
+	ok(s.emails.Sweeps().DeleteFinished(ctx, 0, 10)) // the first sending of "twice", which kept the file
 	require.Equal(t, "open=5 replayed=2 young=5", secrets())
 
 	cmd := parkedcmd.New("notifyd", io.Discard, func(_ *cobra.Command, do func(context.Context, parked.Operator) error) error {

@@ -77,7 +77,7 @@ func TestAClaimWhoseCommitStillHangsIsGivenBack(t *testing.T) {
 	defer func() { _ = hanging.Rollback(context.Background()) }()
 	s.unsure = uuid.New()
 	s.unsureRows = []uuid.UUID{one[uuid.UUID](s, `SELECT id FROM notifications`)}
-	_, err = s.emails.On(hanging).ClaimEach(t.Context(), s.unsureRows, s.unsure)
+	_, err = s.emails.On(hanging).Attempts().ClaimEach(t.Context(), s.unsureRows, s.unsure)
 	require.NoError(t, err)
 
 	givenBack := make(chan error, 1)

@@ -125,7 +125,7 @@ func TestACallThatLosesToAClaimKeepsNoLockOnTheRow(t *testing.T) {
 			s := newShop(t, nil)
 			s.send(reset("ann"))
 			claiming, tx := s.begin(), s.begin()
-			claims, err := s.emails.On(claiming).ClaimEach(t.Context(), one[[]uuid.UUID](s, `SELECT array_agg(id) FROM notifications`), uuid.New())
+			claims, err := s.emails.On(claiming).Attempts().ClaimEach(t.Context(), one[[]uuid.UUID](s, `SELECT array_agg(id) FROM notifications`), uuid.New())
 			require.NoError(t, err)
 			require.Len(t, claims, 1)
 			var outcome send.Outcome

@@ -346,9 +346,9 @@ func TestEmailIsClaimedAgainAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
 	_, err := s.Place(t.Context(), "o1", details("ann"))
 	require.NoError(t, err)
 	s.unsure = uuid.New()
-	due, err := s.emails.NewCursor().Claimable(t.Context(), map[contract.MailType]int{contract.TicketConfirmation: 1}, nil)
+	due, err := s.emails.Attempts().NewCursor().Claimable(t.Context(), map[contract.MailType]int{contract.TicketConfirmation: 1}, nil)
 	require.NoError(t, err)
-	claims, err := s.emails.ClaimEach(t.Context(), []uuid.UUID{due[0].ID}, s.unsure)
+	claims, err := s.emails.Attempts().ClaimEach(t.Context(), []uuid.UUID{due[0].ID}, s.unsure)
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
 	again, err := s.loop.Claim(t.Context(), claims[0].Row.ID) // as the worker does after the error
@@ -366,7 +366,7 @@ func TestEmailIsSentAlthoughTheReplyToItsClaimWasLost(t *testing.T) {
 			return s.exchange(ctx, accepted, ids)
 		}
 		s.unsure = uuid.New()
-		claims, err := s.emails.ClaimEach(ctx, ids, s.unsure)
+		claims, err := s.emails.Attempts().ClaimEach(ctx, ids, s.unsure)
 		lost.Store(len(claims) == 1)
 		return nil, nil, errors.Join(err, io.ErrUnexpectedEOF)
 	}

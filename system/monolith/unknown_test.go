@@ -143,7 +143,7 @@ func (s *shop) requireNoFurtherAttempt(id string) {
 	row := s.rowOf(id)
 	cfg := s.cfg
 	cfg.Policy = delivery.Idempotent
-	out, err := delivery.New(s.pool, cfg.delivery()).AskAgain(s.t.Context(), row.ID, row.Token, time.Hour)
+	out, err := delivery.New(s.pool, cfg.delivery()).Outcomes().AskAgain(s.t.Context(), row.ID, row.Token, time.Hour)
 	require.NoError(s.t, err)
 	require.False(s.t, out.Applied)
 }

@@ -33,14 +33,14 @@ func TestResendsAcceptanceSettlesOnlyAnUnresolvedAttempt(t *testing.T) {
 		Policies: map[contract.MailType]delivery.Policy{contract.TicketConfirmation: delivery.Idempotent},
 	})
 	secret := []byte("a secret of the provider")
-	s := &service{
-		marketingPool: pool, marketingStore: store, metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
+	p := process{
+		metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
 		cfg: config.Config{
 			Settings:            wiring.Settings{StatementTimeout: time.Hour},
 			ResendWebhookSecret: "whsec_" + base64.StdEncoding.EncodeToString(secret),
 		},
 	}
-	handler, err := s.resendWebhooks()
+	handler, err := public{process: p, marketing: &connections{process: p, pool: pool, store: store}}.resendWebhooks()
 	require.NoError(t, err)
 
 	const retried, notRetried = contract.TicketConfirmation, contract.Transactional
@@ -62,16 +62,16 @@ func TestResendsAcceptanceSettlesOnlyAnUnresolvedAttempt(t *testing.T) {
 		{event: "email.clicked", mailType: notRetried, want: delivery.Unknown},
 	} {
 		key := fmt.Sprint("ticket:", i)
-		made, err := store.Insert(ctx, []delivery.NewRow{{
+		made, err := store.Intake().Insert(ctx, []delivery.NewRow{{
 			DedupeKey: key, EventID: key, Type: c.mailType, Channel: contract.Email, Recipient: "ann@example.test", Generation: 1,
 		}})
 		require.NoError(t, err)
-		claim, err := store.Claim(ctx, made[0].ID, uuid.New())
+		claim, err := store.Attempts().Claim(ctx, made[0].ID, uuid.New())
 		require.NoError(t, err)
 		if c.refused {
-			_, err = store.Transient(ctx, claim.Row.ID, claim.Row.Token, delivery.Refusal{Err: "500"})
+			_, err = store.Attempts().Transient(ctx, claim.Row.ID, claim.Row.Token, delivery.Refusal{Err: "500"})
 		} else {
-			_, err = store.Ambiguous(ctx, claim.Row.ID, claim.Row.Token, "no response")
+			_, err = store.Attempts().Ambiguous(ctx, claim.Row.ID, claim.Row.Token, "no response")
 		}
 		require.NoError(t, err)
 

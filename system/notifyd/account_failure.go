@@ -11,6 +11,7 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/delivery/wakeup"
+	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/worker"
 	"mailproof/system/platform/logging"
 )
@@ -18,12 +19,17 @@ import (
 // wakeCopyWithin leaves a webhook time for its other statements while RabbitMQ is away.
 const wakeCopyWithin = time.Second
 
-// accountFailed takes Resend's report that it has given up an accepted email because of the account. As after such a reply
-// to a request, sending pauses and the email is kept. It may be repeated.
-func (s *service) accountFailed(ctx context.Context, row delivery.Row, reason string) error {
+// accountFailures takes Resend's reports that it has given up an accepted email because of the account.
+type accountFailures struct {
+	*connections
+	budget *budget.Budget
+}
+
+// record pauses sending and keeps the email, as after such a reply to a request. It may be repeated.
+func (s accountFailures) record(ctx context.Context, row delivery.Row, reason string) error {
 	var next delivery.Row
-	err := pgx.BeginFunc(ctx, s.marketingPool, func(tx pgx.Tx) (err error) {
-		next, err = s.marketingStore.On(tx).Replace(ctx, row)
+	err := pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) (err error) {
+		next, err = s.store.On(tx).Resends().Replace(ctx, row)
 		return err
 	})
 	_, isRefused := errors.AsType[*delivery.SendAgainRefused](err)
@@ -44,16 +50,16 @@ func (s *service) accountFailed(ctx context.Context, row delivery.Row, reason st
 		Detail: "Resend accepted an email, and then gave it up: " + logging.Plain(reason, 500),
 	}
 	alert.Subject, alert.Occurrence = s.budget.Incident(ctx, string(alert.Kind), row.Type.Lane(), worker.IncidentGap)
-	return s.marketingAlerts.Raise(ctx, alert)
+	return s.alerts.Raise(ctx, alert)
 }
 
-func (s *service) wakeCopy(ctx context.Context, row delivery.Row) {
+func (s accountFailures) wakeCopy(ctx context.Context, row delivery.Row) {
 	ctx, cancel := context.WithTimeout(ctx, wakeCopyWithin)
 	defer cancel()
 	s.log.Info("second email created", logging.DedupeKey, row.DedupeKey, logging.EventID, row.EventIDText())
-	err := s.marketingMessages.Publish(ctx, wakeup.Message(row))
+	err := s.messages.Publish(ctx, wakeup.Message(row))
 	if err == nil {
-		err = s.marketingStore.MarkPublished(ctx, []uuid.UUID{row.ID})
+		err = s.store.Intake().MarkPublished(ctx, []uuid.UUID{row.ID})
 	}
 	if err != nil {
 		s.log.Warn("second email not marked as published, the sweeper will recover it", logging.DedupeKey, row.DedupeKey, "error", err)

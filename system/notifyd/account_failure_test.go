@@ -19,34 +19,30 @@ import (
 // resendAccount is a service that takes Resend's webhooks.
 type resendAccount struct {
 	bridged
-	t *testing.T
+	t      *testing.T
+	budget *budget.Budget
 }
 
 const webhookSecret = "a secret of the provider"
 
 func newResendAccount(t *testing.T) resendAccount {
 	s := newBridged(t)
-	s.marketingPool = s.pool
-	s.marketingStore = s.store
-	s.marketingMessages = s.messages
-	s.marketingAlerts = s.alerts
-	s.budget = budget.New(budget.Config{})
 	s.cfg.ResendWebhookSecret = "whsec_" + base64.StdEncoding.EncodeToString([]byte(webhookSecret))
 	s.consume(t, recordsOf(t, bookingEvent(contract.BookingConfirmed, "b", 1))...)
-	return resendAccount{s, t}
+	return resendAccount{s, t, budget.New(budget.Config{})}
 }
 
 func (s resendAccount) accept(key string) {
 	row, err := s.store.ByKey(s.ctx, key)
 	require.NoError(s.t, err)
-	claim, err := s.store.Claim(s.ctx, row.ID, uuid.New())
+	claim, err := s.store.Attempts().Claim(s.ctx, row.ID, uuid.New())
 	require.NoError(s.t, err)
-	_, err = s.store.Accepted(s.ctx, row.ID, claim.Row.Token, "id of "+key)
+	_, err = s.store.Attempts().Accepted(s.ctx, row.ID, claim.Row.Token, "id of "+key)
 	require.NoError(s.t, err)
 }
 
 func (s resendAccount) reportFailure(key, reason string) {
-	handler, err := s.resendWebhooks()
+	handler, err := public{process: s.process, marketing: s.connections, budget: s.budget}.resendWebhooks()
 	require.NoError(s.t, err)
 	body := fmt.Sprintf(`{"type":"email.failed","data":{"email_id":%q,"failed":{"reason":%q},"tags":{%q:%q}}}`,
 		"id of "+key, reason, provider.ResendTagKey, provider.ResendTag(key))

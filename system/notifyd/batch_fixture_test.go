@@ -21,14 +21,13 @@ import (
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/intake/bridge"
-	"mailproof/system/intake/request"
 	"mailproof/system/render"
 	"mailproof/system/watch/outage"
 )
 
 // bridged is a service with all that its bridge needs, on a database of its own.
 type bridged struct {
-	*service
+	*operated
 	ctx        context.Context
 	logged     *bytes.Buffer
 	statements *statementCounter
@@ -36,7 +35,7 @@ type bridged struct {
 
 func newBridged(t *testing.T) bridged {
 	t.Helper()
-	s := bridged{service: newOperated(t), ctx: t.Context(), logged: &bytes.Buffer{}, statements: &statementCounter{}}
+	s := bridged{operated: newOperated(t), ctx: t.Context(), logged: &bytes.Buffer{}, statements: &statementCounter{}}
 	config := s.pool.Config()
 	config.MaxConns = 8
 	config.ConnConfig.Tracer = s.statements
@@ -59,11 +58,9 @@ func newBridged(t *testing.T) bridged {
 		MaxAttempts: 4, Lease: time.Hour, RetryDelays: []time.Duration{time.Hour}, Events: "mail.events", RequestEvents: "request.events",
 		Policies: map[contract.MailType]delivery.Policy{contract.TicketConfirmation: delivery.AtLeastOnce},
 	})
-	s.alerts = alerts.New((&outage.Watch{DB: pool}).Filter(s.store), s.log, s.metrics, "")
+	s.alerts = alerts.New((&outage.Watch{DB: pool}).Filter(s.store.Incidents()), s.log, s.metrics, "")
 	s.log = slog.New(slog.NewTextHandler(s.logged, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
-	s.requests = request.New(request.Config{
-		Store: s.store, Pool: s.pool, Templates: templates, Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: time.Hour, Wake: func(contract.MailType) {},
-	})
+	s.templates = templates
 	return s
 }
 
@@ -76,10 +73,10 @@ func withoutTime(_ []string, a slog.Attr) slog.Attr {
 
 // poll does with a batch what the consumer does, but repeats nothing that fails.
 func (s bridged) poll(records ...*kgo.Record) error {
-	if err := s.holdCancelled(s.ctx, records); err != nil {
+	if err := s.intake().holdCancelled(s.ctx, records); err != nil {
 		return err
 	}
-	cfg := s.bridgeConfig(s.pool, s.store, s.requests)
+	cfg := s.intake().bridgeConfig(s.pool, s.store, s.intake().requests)
 	cfg.MarkWaiting = nil // this bridge has no later batch, and the rows show what it has published
 	b := bridge.New(cfg)
 	if err := b.Handle(s.ctx, records); err != nil {

@@ -17,7 +17,6 @@ import (
 	"mailproof/internal/testwait"
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/intake/request"
 )
 
 func TestStatementsOfABatchDoNotGrowWithItsEvents(t *testing.T) {
@@ -242,26 +241,26 @@ func (s bridged) work(t *testing.T, key, fate string) error {
 	if err != nil || fate == "waits" {
 		return err
 	}
-	claim, err := s.store.Claim(s.ctx, row.ID, uuid.New())
+	claim, err := s.store.Attempts().Claim(s.ctx, row.ID, uuid.New())
 	if err != nil || claim.Row == nil {
 		return err
 	}
 	switch fate {
 	case "no reply":
-		_, err = s.store.Ambiguous(s.ctx, row.ID, claim.Token, "no reply")
+		_, err = s.store.Attempts().Ambiguous(s.ctx, row.ID, claim.Token, "no reply")
 	case "rejected":
-		_, err = s.store.Permanent(s.ctx, row.ID, claim.Token, delivery.Refusal{Err: "550"})
+		_, err = s.store.Attempts().Permanent(s.ctx, row.ID, claim.Token, delivery.Refusal{Err: "550"})
 	case "sent", "sent again", "deleted":
-		_, err = s.store.Accepted(s.ctx, row.ID, claim.Token, "250")
+		_, err = s.store.Attempts().Accepted(s.ctx, row.ID, claim.Token, "250")
 	}
 	if err != nil {
 		return err
 	}
 	switch fate {
 	case "deleted":
-		_, err = s.store.DeleteFinished(s.ctx, 0, 100)
+		_, err = s.store.Sweeps().DeleteFinished(s.ctx, 0, 100)
 	case "sent again":
-		err = invoices{s.service, t}.sendAgain(row)
+		err = invoices{s.operated, t}.sendAgain(row)
 	}
 	if _, refused := errors.AsType[*delivery.SendAgainRefused](err); refused {
 		return nil
@@ -279,15 +278,15 @@ func TestTheBridgeDoesNotWaitForTheWorkersConnections(t *testing.T) {
 	s.store = delivery.New(workers, delivery.Config{})
 	s.cfg.MaxAttempts = 4
 
-	b := s.bridgeOnOwnPool(request.Config{Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout})
+	b := s.intake().bridgeOnOwnPool()
 	records := recordsOf(t,
 		bookingEvent(contract.BookingConfirmed, "a", 1, contract.Email, contract.SMS),
 		bookingEvent(contract.BookingCancelled, "b", 1),
 		requestCancellation("c"))
-	require.NoError(t, s.holdCancelled(s.ctx, records))
+	require.NoError(t, s.intake().holdCancelled(s.ctx, records))
 	require.NoError(t, b.Handle(s.ctx, records))
 	require.NoError(t, b.Finish(s.ctx))
-	require.Error(t, s.bridgeWorks(s.ctx), "an event whose alert fails now must not be parked")
+	require.Error(t, s.intake().bridgeWorks(s.ctx), "an event whose alert fails now must not be parked")
 
 	s.pool = s.bridgePool
 	require.Len(t, s.texts(t, `SELECT dedupe_key FROM notifications WHERE status = 'CANCELLED'`), 2)

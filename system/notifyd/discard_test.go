@@ -20,7 +20,7 @@ func TestDiscardedUnknownEmailIsNeverSentAndLosesItsContent(t *testing.T) {
 	require.ErrorContains(t, s.command(io.Discard, discard...), "PENDING, not UNKNOWN")
 	s.exec(`UPDATE notifications SET status = 'UNKNOWN', attempts = 1, unsettled = 1`)
 	for _, r := range []delivery.Row{row, kept} {
-		_, err := s.store.RaiseIncident(ctx, string(alerts.MailUnknown), r.DedupeKey, "", "")
+		_, err := s.store.Incidents().RaiseIncident(ctx, string(alerts.MailUnknown), r.DedupeKey, "", "")
 		require.NoError(t, err)
 	}
 	require.ErrorContains(t, s.command(io.Discard, discard[:3]...), "why")
@@ -29,20 +29,20 @@ func TestDiscardedUnknownEmailIsNeverSentAndLosesItsContent(t *testing.T) {
 	require.Equal(t, 1, s.count(`dlq_audit WHERE action = 'discard'`))
 	require.Equal(t, 1, s.count(`alerts WHERE resolved_at IS NULL`))
 	require.Regexp(t, `"UNKNOWN".*"discarded":true`, s.get(url+"k"))
-	listed, err := s.store.UnknownRows(ctx, delivery.After{}, 10)
+	listed, err := s.store.Outcomes().UnknownRows(ctx, delivery.After{}, 10)
 	require.NoError(t, err)
 	require.Len(t, listed, 1)
 	require.Equal(t, kept.ID, listed[0].ID)
-	counts, err := s.store.Count(ctx, row.Type)
+	counts, err := s.store.Rows().Count(ctx, row.Type)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, counts.Unknown)
 
 	// The reconciler of an earlier release still lists it, and has the same statement.
-	outcome, err := s.store.ProvenAbsent(ctx, row.ID, 0)
+	outcome, err := s.store.Outcomes().ProvenAbsent(ctx, row.ID, 0)
 	require.NoError(t, err)
 	require.False(t, outcome.Applied)
 
-	_, err = s.store.CancelRequested(ctx, "k") // raises its version
+	_, err = s.store.Requests().CancelRequested(ctx, "k") // raises its version
 	require.NoError(t, err)
 	require.NoError(t, retention.Purger{DB: s.pool, Timeout: time.Minute}.Round(ctx))
 	require.Regexp(t, `"UNKNOWN".*"deleted":true`, s.get(url+"k"))

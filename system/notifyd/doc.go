@@ -12,6 +12,9 @@
 //
 // It must not hold rules about emails: those are in the packages that it connects.
 //
+// Each part is a type in a file of its own, such as intake, laneBuilder, sweepers or health. service.go builds those
+// that the commands need too, and notifyd.go the rest.
+//
 // Package config reads its settings, and package lanes sizes each lane and connects its workers to its queues.
 //
 // Terms (docs/glossary.md): bridge, lane, parked event, pipeline, policy, reconciler, request, sweeper.

@@ -34,7 +34,7 @@ func TestNoEarlierEventBringsAnErasedPersonBack(t *testing.T) {
 	s := newBridged(t)
 	before := time.Now().Add(-time.Minute)
 	require.NoError(t, s.erase("Anna@example.test", "+999 1000 0001"))
-	_, err := s.store.Lift(s.ctx, "anna@example.test", "")
+	_, err := s.store.Suppressions().Lift(s.ctx, "anna@example.test", "")
 	require.NoError(t, err)
 
 	misspelt := confirmedAt("misspelt", before)
@@ -64,7 +64,7 @@ func TestOnlyAnErasureAfterItsEventStopsATicket(t *testing.T) {
 	s := newBridged(t)
 	require.NoError(t, s.erase("anna@example.test"))
 	s.texts(t, `UPDATE erasures SET erased_at = erased_at - interval '1 hour'`)
-	_, err := s.store.Suppress(s.ctx, delivery.ReasonUnsubscribed, "ben@example.test")
+	_, err := s.store.Suppressions().Suppress(s.ctx, delivery.ReasonUnsubscribed, "ben@example.test")
 	require.NoError(t, err)
 	minuteAgo := time.Now().Add(-time.Minute)
 	unsubscribed := confirmedAt("unsubscribed", minuteAgo)
@@ -83,7 +83,7 @@ func TestAnErasureWaitsForAnInsertInProgress(t *testing.T) {
 	tx, err := s.pool.Begin(s.ctx)
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(s.ctx) }()
-	_, err = s.store.On(tx).Insert(s.ctx, []delivery.NewRow{{
+	_, err = s.store.On(tx).Intake().Insert(s.ctx, []delivery.NewRow{{
 		DedupeKey: "ticket:b", BookingID: "b", EventID: "e", Type: contract.TicketConfirmation, Channel: contract.Email,
 		Recipient: "anna@example.test.", Generation: 1, OccurredAt: lastWeek,
 	}})

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"time"
 
-	"mailproof/system/intake/backlog"
+	"mailproof/system/contract"
+	"mailproof/system/dispatch/accounts"
+	"mailproof/system/notifyd/lanes"
 	"mailproof/system/platform/amqp"
+	"mailproof/system/platform/kafka"
 	"mailproof/system/platform/retry"
 )
 
@@ -19,41 +22,35 @@ const (
 	connectPoll = 20 * time.Millisecond
 )
 
-// pingForBridge returns nil if this process reaches the servers that its bridge needs.
-func (s *service) pingForBridge(ctx context.Context) error {
-	if err := awaitRabbitMQ(ctx, s.publisher.Connected); err != nil {
-		return err
+// newSupervisor suspends the lanes while this process lacks a server.
+func newSupervisor(tickets *connections, bridge *kafka.Consumer, all laneSet, others *accounts.Accounts) *lanes.Supervisor {
+	supervised := map[contract.MailType]lanes.Lane{}
+	for _, l := range all {
+		supervised[l.mailType] = lanes.Standby(others.Standby, l.worker, l.consumers)
 	}
-	return s.pingDatabase(ctx)
+	return &lanes.Supervisor{
+		Lanes: supervised, Probe: func(ctx context.Context) error { return probeForLanes(ctx, tickets, bridge, all) },
+		BridgeHealth: bridge.Health, AwaitBacklog: tickets.awaitBacklog, Retry: tickets.retry, Log: tickets.log,
+	}
 }
 
 // probeForLanes returns nil if the lanes have their servers. Without RabbitMQ they have nothing to return, but must
 // wait for the bridge afterwards. Without only the publisher they go on, because emptying the queues may be the repair.
-func (s *service) probeForLanes(ctx context.Context) error {
-	if err := awaitRabbitMQ(ctx, func() bool { return s.publisher.Connected() || s.lanesUp() }); err != nil {
+func probeForLanes(ctx context.Context, tickets *connections, bridge *kafka.Consumer, all laneSet) error {
+	if err := awaitRabbitMQ(ctx, func() bool { return tickets.publisher.Connected() || all.connected() }); err != nil {
 		return err
 	}
-	if s.bridgeConsumer.Busy() > bridgeHeldUp {
-		return s.canWrite(s.pool, s.store)(ctx)
+	if bridge.Busy() > bridgeHeldUp {
+		return tickets.works(ctx)
 	}
-	return s.pingDatabase(ctx)
+	return tickets.ping(ctx)
 }
 
-func (s *service) awaitBacklog(ctx context.Context) { s.group("backlog").Await(ctx) }
-
-// group is the bridge's consumer group, as a client for one duty sees it.
-func (s *service) group(duty string) backlog.Group {
-	return backlog.Group{
-		Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), ClientID: "notifyd-" + s.cfg.Instance + "-" + duty,
-		Name: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic, Log: s.log,
-	}
-}
-
-// withAlarm lets a publisher report its states to s.alarm too.
-func (s *service) withAlarm(cfg amqp.Config) amqp.Config {
+// withAlarm lets a publisher report its states to an alarm too.
+func withAlarm(cfg amqp.Config, alarm *lanes.Alarm) amqp.Config {
 	count := cfg.OnState
 	cfg.OnState = func(state amqp.State, cause error) {
-		s.alarm.SetState(state)
+		alarm.SetState(state)
 		count(state, cause)
 	}
 	return cfg
@@ -68,10 +65,4 @@ func awaitRabbitMQ(ctx context.Context, connected func() bool) error {
 		}
 	}
 	return nil
-}
-
-func (s *service) pingDatabase(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.StatementTimeout)
-	defer cancel()
-	return s.pool.Ping(ctx)
 }

@@ -25,10 +25,10 @@ import (
 func (s invoices) command(out io.Writer, args ...string) error {
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
 	root.AddCommand(mailcmd.Program{Name: "notifyd", Out: out, Dead: func(_ *cobra.Command, do func(context.Context, dlq.Operator) error) error {
-		return do(s.t.Context(), s.operator())
+		return do(s.t.Context(), operator(s.connections))
 	}}.Commands()...)
 	root.AddCommand(parkedcmd.New("notifyd", out, func(_ *cobra.Command, do func(context.Context, parked.Operator) error) error {
-		return do(s.t.Context(), s.parkedOperator())
+		return do(s.t.Context(), s.intake().parked().operator())
 	}))
 	root.SetArgs(args)
 	return root.Execute()
@@ -51,7 +51,7 @@ func (s invoices) parkCancellation(booking string) {
 	s.t.Helper()
 	e := parked.Event{Topic: booking, BookingID: booking, Generation: 1}
 	require.NoError(s.t, bridge.Holds{Pool: s.pool}.Park(s.t.Context(), e))
-	require.NoError(s.t, s.holdRest(s.t.Context()))
+	require.NoError(s.t, s.intake().parked().holdRest(s.t.Context()))
 }
 
 // firstWrite calls itself before the first output.
@@ -75,10 +75,10 @@ func TestHoldChangesNoRowAndIsNotLate(t *testing.T) {
 	held, err := s.store.Get(t.Context(), row.ID)
 	require.NoError(t, err)
 	require.Equal(t, row.SendAfter, held.SendAfter)
-	counts, err := s.store.Count(t.Context(), row.Type)
+	counts, err := s.store.Rows().Count(t.Context(), row.Type)
 	require.NoError(t, err)
 	require.Equal(t, delivery.Counts{Waiting: 1}, counts)
-	claim, err := s.store.Claim(t.Context(), row.ID, uuid.New())
+	claim, err := s.store.Attempts().Claim(t.Context(), row.ID, uuid.New())
 	require.NoError(t, err)
 	require.Nil(t, claim.Row)
 	require.Positive(t, claim.Wait, "its wake-up message must come again")
@@ -93,7 +93,7 @@ func TestHeldEmailOfADeadWorkerWaitsAndTakesNoClaim(t *testing.T) {
 	held := s.ask("held", 1, false)
 	require.Equal(t, delivery.Sending, s.claim(held))
 	claimable := func() (ids []uuid.UUID) {
-		rows, err := s.store.NewCursor().Claimable(ctx, map[contract.MailType]int{held.Type: 10}, nil)
+		rows, err := s.store.Attempts().NewCursor().Claimable(ctx, map[contract.MailType]int{held.Type: 10}, nil)
 		require.NoError(t, err)
 		for _, row := range rows {
 			ids = append(ids, row.ID)
@@ -103,13 +103,13 @@ func TestHeldEmailOfADeadWorkerWaitsAndTakesNoClaim(t *testing.T) {
 	require.Eventually(t, func() bool { return len(claimable()) == 1 }, time.Minute, time.Millisecond, "its lease is over")
 	s.exec(`INSERT INTO cancellation_holds VALUES ('request:held', '', 1, false)`)
 
-	ended, err := s.store.LeaseOver(ctx, 10)
+	ended, err := s.store.Sweeps().LeaseOver(ctx, 10)
 	require.NoError(t, err)
 	require.Empty(t, ended)
 	require.Equal(t, delivery.Sending, s.claim(held))
 	next := s.ask("next", 1, false)
 	require.Equal(t, []uuid.UUID{next.ID}, claimable())
-	claims, err := s.store.ClaimEach(ctx, []uuid.UUID{held.ID, next.ID}, uuid.New())
+	claims, err := s.store.Attempts().ClaimEach(ctx, []uuid.UUID{held.ID, next.ID}, uuid.New())
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
 	require.Equal(t, next.ID, claims[0].Row.ID)
@@ -136,7 +136,7 @@ func TestHoldEndsWhenAnEarlierReleaseHasStoredItsCancellation(t *testing.T) {
 	s.exec(`INSERT INTO cancellation_holds VALUES
   ('booking:b1', 't/0/1/x', 1, false, now() - interval '1 h'), ('booking:b1', 't/0/2/x', 2, false, now() - interval '1 h');
 INSERT INTO cancelled_bookings (booking_id, generation) VALUES ('b1', 1)`)
-	require.NoError(t, s.holdRest(t.Context()))
+	require.NoError(t, s.intake().parked().holdRest(t.Context()))
 	require.Zero(t, s.count(`cancellation_holds WHERE generation = 1`))
 	require.Equal(t, 1, s.count(`cancellation_holds`), "the newer one is not stored")
 }
@@ -147,7 +147,7 @@ func TestOperatorListsAndLiftsAnyHold(t *testing.T) {
 	rows := map[string]delivery.Row{"booking:b1": s.ask("invoice", 1, false), "request:event": s.ask("event", 2, false), "request:call": s.ask("call", 2, false)}
 	s.parkCancellation("b1")
 	record := &kgo.Record{Topic: "t", Value: []byte(`{"event_type":"NotificationCancelled","notification":{"key":"event"}}`)}
-	require.NoError(t, s.holdCancelled(t.Context(), []*kgo.Record{record}))
+	require.NoError(t, s.intake().holdCancelled(t.Context(), []*kgo.Record{record}))
 	s.exec(`INSERT INTO cancellation_holds VALUES ('request:call', '', 2, false)`)
 	require.ErrorContains(t, s.command(io.Discard, "holds", "lift", "booking:b1"), "--why")
 	require.ErrorContains(t, s.command(io.Discard, "holds", "lift", "b1"), "holds list")
@@ -158,7 +158,7 @@ func TestOperatorListsAndLiftsAnyHold(t *testing.T) {
 		out := &firstWrite{before: func() { require.Equal(t, delivery.Pending, s.claim(row), "it says so first") }}
 		require.NoError(t, s.command(out, "holds", "lift", subject, "--actor", "anna", "--why", "a mistake"))
 		require.Contains(t, out.String(), row.DedupeKey)
-		require.NoError(t, s.holdRest(t.Context()))
+		require.NoError(t, s.intake().parked().holdRest(t.Context()))
 		require.Equal(t, delivery.Sending, s.claim(row), subject)
 	}
 	require.Equal(t, 1, s.count(`parked_events WHERE decision = 'discarded' AND actor = 'anna'`))

@@ -12,7 +12,6 @@ import (
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
-	"mailproof/system/intake/request"
 	"mailproof/system/platform/kafka"
 	"mailproof/system/platform/lockwait"
 	"mailproof/system/platform/retry"
@@ -54,9 +53,9 @@ func (s bridged) handlerThatCountsWaits(t *testing.T) (kafka.Handler, map[string
 	t.Cleanup(pool.Close)
 	s.bridgePool = pool
 	s.cfg.MaxAttempts = 4
-	b := s.bridgeOnOwnPool(request.Config{Alerts: s.alerts, Metrics: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout})
+	b := s.intake().bridgeOnOwnPool()
 	return kafka.Handler{
-		Begin: s.holdCancelled, Handle: b.Handle, Park: b.Park, Finish: b.Finish,
+		Begin: s.intake().holdCancelled, Handle: b.Handle, Park: b.Park, Finish: b.Finish,
 		Works: func(context.Context) error { return nil }, Retry: retry.Retrier{Log: s.log},
 	}, waits.counts
 }

@@ -20,7 +20,7 @@ import (
 // sampleAnew takes a sample as a new process does.
 func (s bridged) sampleAnew(t *testing.T, id string, partitions ...observe.Partition) {
 	t.Helper()
-	watch := s.unreadWatch()
+	watch := unreadWatch(s.connections)
 	saved, err := watch.Load(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, watch.Sample(t.Context(), saved, lostevents.Topic{ID: id, Partitions: partitions}))
@@ -61,11 +61,11 @@ func TestTheBridgeFindsAGapWithoutACommitAndKeepsThePosition(t *testing.T) {
 	t.Parallel()
 	s := newBridged(t)
 	s.cfg.KafkaTopic = "events"
-	require.NoError(t, s.unreadWatch().Check(t.Context(), 0, -1, 6))
+	require.NoError(t, unreadWatch(s.connections).Check(t.Context(), 0, -1, 6))
 	require.Empty(t, s.deletedAlerts(t), "a new group")
 	s.sampleAnew(t, "", observe.Partition{Committed: 9, End: 9})
-	require.NoError(t, s.unreadWatch().Check(t.Context(), 0, -1, 2))
-	require.NoError(t, s.unreadWatch().Check(t.Context(), 0, -1, 12))
+	require.NoError(t, unreadWatch(s.connections).Check(t.Context(), 0, -1, 2))
+	require.NoError(t, unreadWatch(s.connections).Check(t.Context(), 0, -1, 12))
 	require.Equal(t, []string{"offsets 9 to 11"}, s.deletedAlerts(t))
 }
 
@@ -127,7 +127,7 @@ func (s bridged) onDisk(t *testing.T, disk string, change func(*kfake.Cluster), 
 	defer broker.Close()
 	change(broker)
 	s.cfg.KafkaBrokers = broker.ListenAddrs()
-	sampler := newSampler(s.service)
+	sampler := newSampler(s.connections)
 	defer sampler.close()
 	saved, err := sampler.lostEvents.Load(t.Context())
 	require.NoError(t, err)
@@ -192,7 +192,7 @@ func TestEventsThatKafkaLostRaiseOneAlert(t *testing.T) {
 	s := newBridged(t)
 	s.cfg.KafkaTopic = "events"
 	for range 2 {
-		require.NoError(t, s.unreadWatch().Lost(t.Context(), &kgo.ErrDataLoss{Partition: 3, ConsumedTo: 9, ResetTo: 4}))
+		require.NoError(t, unreadWatch(s.connections).Lost(t.Context(), &kgo.ErrDataLoss{Partition: 3, ConsumedTo: 9, ResetTo: 4}))
 	}
 	raised := s.texts(t, `SELECT dedupe_key FROM alerts WHERE kind = 'events-deleted' AND details LIKE '%9 to 4%bookingd re-emit%'`)
 	require.Equal(t, []string{"events/3"}, raised)

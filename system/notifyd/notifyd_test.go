@@ -25,10 +25,10 @@ func TestAttemptsEndBeforeTheKeyIsForgotten(t *testing.T) {
 		{"smtp", delivery.Idempotent, true},
 		{"smtp", delivery.AtLeastOnce, false},
 	} {
-		s := &service{cfg: config.Config{
+		s := &connections{process: process{cfg: config.Config{
 			Settings:     wiring.Settings{Transport: c.transport, KeyLifetime: time.Hour},
 			TicketPolicy: c.policy,
-		}}
+		}}}
 		require.Equal(t, c.limited, s.shared().KeyLifetimeOf(contract.TicketConfirmation) > 0, "%s, %s", c.transport, c.policy)
 	}
 }

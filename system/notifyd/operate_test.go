@@ -26,6 +26,7 @@ import (
 	"mailproof/system/platform/amqp"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/retry"
+	"mailproof/system/render"
 	"mailproof/system/wiring"
 )
 
@@ -38,7 +39,7 @@ func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
 // broker accepts every message.
 type broker struct{ published atomic.Int64 }
 
-func (s *service) published() int { return int(s.messages.Broker.(*broker).published.Load()) }
+func (s *operated) published() int { return int(s.messages.Broker.(*broker).published.Load()) }
 
 func (b *broker) Publish(_ context.Context, msgs []amqp.Message) []error {
 	b.published.Add(int64(len(msgs)))
@@ -46,27 +47,38 @@ func (b *broker) Publish(_ context.Context, msgs []amqp.Message) []error {
 }
 
 // newOperated makes a service as far as the commands for operators need it.
-func newOperated(t *testing.T) *service {
+func newOperated(t *testing.T) *operated {
 	t.Helper()
 	pool, err := pgxpool.New(t.Context(), servers.NewDatabase(t))
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
 	m, log := metrics.New(), slog.New(slog.DiscardHandler)
 	const limit = 20 * time.Second
-	return &service{
-		pool: pool, bridgePool: pool, store: delivery.New(pool, delivery.Config{MaxAttempts: 4}), metrics: m, log: log, retry: retrier(log, m, limit),
-		messages: wakeup.Publisher{Broker: &broker{}, Backoff: retry.Default(), Log: log, Count: m},
-		cfg: config.Config{
-			Settings:       wiring.Settings{StatementTimeout: limit, Retention: 8 * 24 * time.Hour},
-			ConfirmTimeout: limit,
-			StaleAfter:     24 * time.Hour,
-		},
+	cfg := config.Config{
+		Settings:       wiring.Settings{StatementTimeout: limit, Retention: 8 * 24 * time.Hour},
+		ConfirmTimeout: limit,
+		StaleAfter:     24 * time.Hour,
 	}
+	c := &connections{
+		process: process{cfg: cfg, log: log, metrics: m, retry: retrier(log, m, limit)},
+		pool:    pool, store: delivery.New(pool, delivery.Config{MaxAttempts: 4}),
+		messages: wakeup.Publisher{Broker: &broker{}, Backoff: retry.Default(), Log: log, Count: m},
+	}
+	return &operated{connections: c, bridgePool: pool}
 }
 
-func (s *service) insert(t *testing.T, booking string, stale bool) {
+// operated is what an intake is made of. A test may change it between two calls.
+type operated struct {
+	*connections
+	bridgePool *pgxpool.Pool
+	templates  *render.Templates
+}
+
+func (s *operated) intake() *intake { return newIntake(s.connections, s.bridgePool, s.templates) }
+
+func (s *operated) insert(t *testing.T, booking string, stale bool) {
 	t.Helper()
-	_, err := s.store.Insert(t.Context(), []delivery.NewRow{{
+	_, err := s.store.Intake().Insert(t.Context(), []delivery.NewRow{{
 		DedupeKey: contract.TicketKey(booking, 1), BookingID: booking, EventID: uuid.New().String(), Type: contract.TicketConfirmation,
 		Channel: contract.Email, Recipient: "a@example.test", Payload: []byte("{}"), Generation: 1, Stale: stale,
 	}})
@@ -97,7 +109,7 @@ func TestConfirmationsThatAreNotReplayed(t *testing.T) {
 			BookingID: booking, Generation: 1, DedupeKey: key, Data: contract.EventData{Recipient: "a@example.test"},
 		})
 		require.NoError(t, err)
-		err = s.replay(t.Context(), &kgo.Record{Value: body})
+		err = s.intake().parked().replay(t.Context(), &kgo.Record{Value: body})
 		if c.reason == "" {
 			require.NoError(t, err, booking)
 		} else {
@@ -152,7 +164,7 @@ CREATE CONSTRAINT TRIGGER crash AFTER INSERT ON notifications DEFERRABLE INITIAL
   FOR EACH ROW WHEN (NEW.booking_id = 'unanswered') EXECUTE FUNCTION crash()`)
 	require.NoError(t, err)
 	ask := func(booking string) (*dlq.Mail, error) {
-		return s.operator().SendAgain(t.Context(), dlq.Request{Key: contract.TicketKey(booking, 1), Actor: "anna", Why: "deleted"})
+		return operator(s.connections).SendAgain(t.Context(), dlq.Request{Key: contract.TicketKey(booking, 1), Actor: "anna", Why: "deleted"})
 	}
 	second, err := ask("unmarked")
 	require.NoError(t, err)
@@ -169,13 +181,13 @@ func TestOperatorSettlesAnUnknownEmail(t *testing.T) {
 	_, err := s.pool.Exec(t.Context(), `UPDATE notifications SET status = 'UNKNOWN', attempts = 1, unsettled = 1`)
 	require.NoError(t, err)
 	r := dlq.Request{Key: "ticket:b1", Actor: "anna", Why: "the provider has a copy"}
-	_, err = s.operator().Found(t.Context(), r)
+	_, err = operator(s.connections).Found(t.Context(), r)
 	require.NoError(t, err)
-	seen, err := s.operator().Inspect(t.Context(), r)
+	seen, err := operator(s.connections).Inspect(t.Context(), r)
 	require.NoError(t, err)
 	require.Equal(t, "SENT", seen.Status)
 	require.Len(t, seen.Audit, 1)
 	require.Equal(t, r.Why, seen.Audit[0].Reason)
-	_, err = s.operator().Found(t.Context(), r)
+	_, err = operator(s.connections).Found(t.Context(), r)
 	require.ErrorIs(t, err, dlq.ErrInvalid, "it is not UNKNOWN any more")
 }

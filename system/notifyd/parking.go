@@ -25,11 +25,21 @@ import (
 // runs beside it.
 func OperateParked(ctx context.Context, cfg config.Config, log *slog.Logger, do func(context.Context, parked.Operator) error) error {
 	return withService(ctx, cfg, log, func(ctx context.Context, s *service) error {
-		return s.publishing(ctx, s.publisher, func(ctx context.Context) error { return do(ctx, s.parkedOperator()) })
+		return s.tickets.publishing(ctx, func(ctx context.Context) error { return do(ctx, s.intake.parked().operator()) })
 	})
 }
 
-func (s *service) parkedOperator() parked.Operator {
+// parkedEvents replays and discards the events that the bridge has parked.
+type parkedEvents struct {
+	*connections
+	bridge bridge.Config
+}
+
+func (s *intake) parked() parkedEvents {
+	return parkedEvents{s.tickets, s.bridgeConfig(s.tickets.pool, s.tickets.store, s.requests)}
+}
+
+func (s parkedEvents) operator() parked.Operator {
 	return parked.Operator{
 		DB:      s.pool,
 		Check:   bridge.Check,
@@ -47,14 +57,14 @@ func (refuse) Park(_ context.Context, events ...parked.Event) error {
 
 // replay handles a parked record as the bridge does. Its email is sent also if the event is
 // older than NOTIFYD_STALE_AFTER, because an operator asks for it.
-func (s *service) replay(ctx context.Context, r *kgo.Record) error {
+func (s parkedEvents) replay(ctx context.Context, r *kgo.Record) error {
 	// The bridge waits for RabbitMQ as long as it takes. An operator does not.
 	ctx, cancel := context.WithTimeout(ctx, 3*s.cfg.ConfirmTimeout)
 	defer cancel()
 	if err := s.mayReplay(ctx, r); err != nil {
 		return err
 	}
-	cfg := s.bridgeConfig(s.pool, s.store, s.requests)
+	cfg := s.bridge
 	cfg.Parker, cfg.StaleAfter = refuse{bridge.Holds{Pool: s.pool}}, time.Duration(math.MaxInt64)
 	cfg.MarkWaiting = nil // no later batch would write the mark
 	b := bridge.New(cfg)
@@ -65,7 +75,7 @@ func (s *service) replay(ctx context.Context, r *kgo.Record) error {
 }
 
 // mayReplay returns why the email of a parked confirmation would not be sent, or perhaps twice.
-func (s *service) mayReplay(ctx context.Context, r *kgo.Record) error {
+func (s parkedEvents) mayReplay(ctx context.Context, r *kgo.Record) error {
 	if contract.IsRequestEvent(r.Value) { // its key is never forgotten
 		return nil
 	}
@@ -93,7 +103,7 @@ func (s *service) mayReplay(ctx context.Context, r *kgo.Record) error {
 
 const holdEvery = 5 * time.Second
 
-func (s *service) holdRest(ctx context.Context) error {
+func (s parkedEvents) holdRest(ctx context.Context) error {
 	again := s.retry
 	again.Timeout = time.Minute // for all bookings
 	return again.Do(ctx, "hold emails of parked cancellations", nil, bridge.Holds{Pool: s.pool}.HoldRest)
@@ -101,13 +111,13 @@ func (s *service) holdRest(ctx context.Context) error {
 
 // release lets the emails be sent that waited for the decision about a cancellation. If the
 // process dies before their wake-up messages, the sweeper recovers them.
-func (s *service) release(ctx context.Context, tx pgx.Tx, e parked.Event) (func(context.Context) error, error) {
+func (s parkedEvents) release(ctx context.Context, tx pgx.Tx, e parked.Event) (func(context.Context) error, error) {
 	ids, err := bridge.Release(ctx, tx, e.BookingID)
 	return func(ctx context.Context) error { return s.wake(ctx, ids) }, err
 }
 
-func (s *service) wake(ctx context.Context, ids []uuid.UUID) error {
-	rows, err := s.store.ByIDs(ctx, ids)
+func (s parkedEvents) wake(ctx context.Context, ids []uuid.UUID) error {
+	rows, err := s.store.Rows().ByIDs(ctx, ids)
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/system/dispatch/budget"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/ops/admin"
+	"mailproof/system/outcome/bounce"
 	"mailproof/system/outcome/resendhook"
 	"mailproof/system/outcome/unsubscribe"
 	"mailproof/system/platform/httpserver"
@@ -19,15 +21,25 @@ import (
 	"mailproof/system/render"
 )
 
-// webhooks listens at the only address that the internet must reach: for the providers' webhooks,
-// bounce emails, and for the links to unsubscribe. run serves them.
-func (s *service) webhooks(ctx context.Context) (run func(context.Context) error, addr string, err error) {
+// public is the only address that the internet must reach: for the providers' webhooks, bounce emails, and the links
+// to unsubscribe.
+type public struct {
+	process
+	tickets, marketing *connections
+	bounces            *bounce.Service
+	links              *unsubscribe.Links
+	sms                *smsAccounts
+	budget             *budget.Budget
+}
+
+// listen opens the address. run serves it.
+func (s public) listen(ctx context.Context) (run func(context.Context) error, addr string, err error) {
 	resend, err := s.resendWebhooks()
 	if err != nil {
 		return nil, "", err
 	}
 	l, err := httpserver.Listen(ctx, httpserver.Config{
-		Addr: s.cfg.WebhookAddr, Refuse: admin.Refuse, OnPanic: s.shared().Failed, Log: s.log,
+		Addr: s.cfg.WebhookAddr, Refuse: admin.Refuse, OnPanic: s.tickets.shared().Failed, Log: s.log,
 		AtOnce: 4, // the lanes need the other database connections; the provider repeats a refused webhook
 	})
 	if err != nil {
@@ -36,7 +48,7 @@ func (s *service) webhooks(ctx context.Context) (run func(context.Context) error
 	mux := http.NewServeMux()
 	s.bounces.Routes(mux, l)
 	if s.cfg.TwilioCallbackURL != "" {
-		mux.Handle("POST /webhooks/twilio", l.Public(s.twilioCallbacks()))
+		mux.Handle("POST /webhooks/twilio", l.Public(s.sms.callbacks()))
 	}
 	if resend != nil {
 		mux.Handle("POST /webhooks/resend", l.Public(resend))
@@ -45,14 +57,14 @@ func (s *service) webhooks(ctx context.Context) (run func(context.Context) error
 }
 
 // resendWebhooks is nil without a secret.
-func (s *service) resendWebhooks() (http.Handler, error) {
+func (s public) resendWebhooks() (http.Handler, error) {
 	if s.cfg.ResendWebhookSecret == "" {
 		return nil, nil
 	}
 	h, err := resendhook.New(resendhook.Config{
-		Secret: s.cfg.ResendWebhookSecret, Store: s.marketingStore, Reports: resendhook.Reports{DB: s.marketingPool}, Tag: provider.ResendTagKey, KeyOf: provider.ResendTagged,
-		Suppressions: s.marketingStore, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout, Retention: s.cfg.Retention,
-		AccountFailed: s.accountFailed,
+		Secret: s.cfg.ResendWebhookSecret, Store: s.marketing.store.Outcomes(), Reports: resendhook.Reports{DB: s.marketing.pool}, Tag: provider.ResendTagKey, KeyOf: provider.ResendTagged,
+		Suppressions: resendhook.Suppressions{DB: s.marketing.pool, Store: s.marketing.store}, Count: s.metrics, Log: s.log, Timeout: s.cfg.StatementTimeout, Retention: s.cfg.Retention,
+		AccountFailed: accountFailures{s.marketing, s.budget}.record,
 	})
 	if err != nil {
 		return nil, errors.New(config.Prefix + "RESEND_WEBHOOK_SECRET: " + err.Error())
@@ -61,11 +73,11 @@ func (s *service) resendWebhooks() (http.Handler, error) {
 }
 
 // withUnsubscribe compares the paths itself, because that of the setting need not be a valid pattern.
-func (s *service) withUnsubscribe(l *httpserver.Server, others http.Handler) http.Handler {
+func (s public) withUnsubscribe(l *httpserver.Server, others http.Handler) http.Handler {
 	name, from, _ := render.ParseFrom(s.cfg.MailFrom) // config.Load has checked it
 	_, domain, _ := strings.Cut(from, "@")
 	links := unsubscribe.Handler{
-		Links: s.links, Store: s.store, Sender: cmp.Or(name, domain), Timeout: s.cfg.StatementTimeout, Log: s.log, Count: s.metrics.Unsubscribe,
+		Links: s.links, Store: s.tickets.store, Sender: cmp.Or(name, domain), Timeout: s.cfg.StatementTimeout, Log: s.log, Count: s.metrics.Unsubscribe,
 	}.On(l)
 	own := "/unsubscribe"
 	if u, err := url.Parse(s.cfg.UnsubscribeURL); err == nil && u.Host != "" {
@@ -83,7 +95,7 @@ func (s *service) withUnsubscribe(l *httpserver.Server, others http.Handler) htt
 }
 
 // warnOfLinks logs, at the start and each day, if unsigned unsubscribe links are accepted for too long.
-func (s *service) warnOfLinks(ctx context.Context) {
+func (s public) warnOfLinks(ctx context.Context) {
 	unsigned := func(ctx context.Context) error {
 		return s.retry.Do(ctx, "check unsigned links", nil, func(ctx context.Context) error {
 			warning, err := s.links.Overdue(ctx)
@@ -94,5 +106,5 @@ func (s *service) warnOfLinks(ctx context.Context) {
 		})
 	}
 	_ = unsigned(ctx) // fails only when ctx ends
-	s.shared().Rounds(ctx, "unsigned links", 24*time.Hour, unsigned)
+	s.tickets.shared().Rounds(ctx, "unsigned links", 24*time.Hour, unsigned)
 }

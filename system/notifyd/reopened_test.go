@@ -21,7 +21,7 @@ func (s bridged) post(t *testing.T, r contract.Request) (int, string) {
 	server, err := httpserver.Listen(t.Context(), httpserver.Config{Addr: "127.0.0.1:0", Auth: httpserver.AuthLoopback, Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	mux := http.NewServeMux()
-	s.requests.Routes(mux, server)
+	s.intake().requests.Routes(mux, server)
 	go func() { _ = server.Run(t.Context(), mux, time.Second) }()
 	body, err := json.Marshal(r)
 	require.NoError(t, err)

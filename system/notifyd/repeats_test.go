@@ -17,17 +17,17 @@ import (
 // consume processes a batch as notifyd's consumer does.
 func (s bridged) consume(t *testing.T, records ...*kgo.Record) {
 	t.Helper()
-	b := bridge.New(s.bridgeConfig(s.pool, s.store, s.requests))
+	b := bridge.New(s.intake().bridgeConfig(s.pool, s.store, s.intake().requests))
 	h := kafka.Handler{
-		Retry: s.retry, Begin: s.holdCancelled, Handle: b.Handle, Park: b.Park, Finish: b.Finish,
+		Retry: s.retry, Begin: s.intake().holdCancelled, Handle: b.Handle, Park: b.Park, Finish: b.Finish,
 		Works: func(context.Context) error { return nil },
 	}
-	require.NoError(t, s.repeats().Drop(h).Process(t.Context(), records))
+	require.NoError(t, s.intake().repeats().Drop(h).Process(t.Context(), records))
 }
 
 func (s bridged) park(t *testing.T, r *kgo.Record) {
 	t.Helper()
-	require.NoError(t, bridge.New(s.bridgeConfig(s.pool, s.store, s.requests)).Park(t.Context(), r, "it failed"))
+	require.NoError(t, bridge.New(s.intake().bridgeConfig(s.pool, s.store, s.intake().requests)).Park(t.Context(), r, "it failed"))
 }
 
 func (s bridged) discardParked(t *testing.T) {
@@ -35,7 +35,7 @@ func (s bridged) discardParked(t *testing.T) {
 	events, err := parked.List(t.Context(), s.pool, parked.Selection{})
 	require.NoError(t, err)
 	for _, e := range events {
-		require.NoError(t, s.parkedOperator().Discard(t.Context(), e, parked.Audit{Actor: "test", Why: "test"}))
+		require.NoError(t, s.intake().parked().operator().Discard(t.Context(), e, parked.Audit{Actor: "test", Why: "test"}))
 	}
 }
 

@@ -32,7 +32,7 @@ func TestDecidingAboutOneEmailFetchesOnlyAShortQueue(t *testing.T) {
 			_, err := s.pool.Exec(t.Context(), `UPDATE notifications SET status = 'DEAD' WHERE booking_id = $1`, booking)
 			require.NoError(t, err)
 			queue := &countingQueue{length: length}
-			operator := s.operator()
+			operator := operator(s.connections)
 			operator.Queue = queue
 			report, err := decide(operator, t.Context(), dlq.Request{Key: "ticket:" + booking, Attempts: 1, Actor: "anna", Why: "test"})
 			require.NoError(t, err)

@@ -8,6 +8,7 @@ import (
 	"mailproof/system/contract"
 	"mailproof/system/dispatch/sweeper"
 	"mailproof/system/intake/lostevents"
+	"mailproof/system/notifyd/lanes"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/observe"
 	"mailproof/system/wiring"
@@ -23,20 +24,16 @@ type sampler struct {
 	types      []contract.MailType
 }
 
-func newSampler(s *service) *sampler {
+func newSampler(c *connections) *sampler {
 	return &sampler{
-		Process: s.shared(), depth: &sweeper.BrokerDepth{URLs: s.cfg.AMQPURLs},
+		Process: c.shared(), depth: &sweeper.BrokerDepth{URLs: c.cfg.AMQPURLs},
 		lag: observe.Lag{
-			Brokers: s.cfg.KafkaBrokers, KafkaOpts: s.cfg.KafkaOpts(), Group: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic,
-			ClientID: "notifyd-" + s.cfg.Instance + "-lag",
+			Brokers: c.cfg.KafkaBrokers, KafkaOpts: c.cfg.KafkaOpts(), Group: c.cfg.KafkaGroup, Topic: c.cfg.KafkaTopic,
+			ClientID: "notifyd-" + c.cfg.Instance + "-lag",
 		},
-		lostEvents: s.unreadWatch(),
-		types:      s.laneTypes(),
+		lostEvents: unreadWatch(c),
+		types:      lanes.Types(c.cfg),
 	}
-}
-
-func (s *service) unreadWatch() *lostevents.Watch {
-	return &lostevents.Watch{DB: s.pool, Group: s.cfg.KafkaGroup, Topic: s.cfg.KafkaTopic, Raise: s.alerts.Raise}
 }
 
 func (s *sampler) close() {
@@ -107,4 +104,9 @@ func (s *sampler) events(ctx context.Context) (lostevents.Topic, error) {
 		s.Metrics.Sample(metrics.KafkaCommitted, float64(p.Committed), label)
 	}
 	return lostevents.Topic{ID: id, Partitions: partitions}, nil
+}
+
+// unreadWatch raises an alert for events that Kafka has deleted before the bridge read them.
+func unreadWatch(c *connections) *lostevents.Watch {
+	return &lostevents.Watch{DB: c.pool, Group: c.cfg.KafkaGroup, Topic: c.cfg.KafkaTopic, Raise: c.alerts.Raise}
 }

@@ -12,7 +12,7 @@ import (
 
 func (s bridged) releasedKeys(t *testing.T, dueBy time.Time) (keys []string) {
 	t.Helper()
-	rows, err := s.store.ScheduledBy(t.Context(), contract.Transactional, 10, dueBy)
+	rows, err := s.store.Sweeps().ScheduledBy(t.Context(), contract.Transactional, 10, dueBy)
 	require.NoError(t, err)
 	for _, r := range rows {
 		keys = append(keys, r.DedupeKey)
@@ -42,7 +42,7 @@ func TestOnlyARequestThatWasMadeBeforeItsTimeWaitsForTheEvents(t *testing.T) {
 	require.NoError(t, err)
 
 	require.ElementsMatch(t, []string{"request:at-once", "request:past-when-made"}, s.releasedKeys(t, time.Time{}))
-	newest, err := s.store.NewestDue(t.Context(), []contract.MailType{contract.TicketConfirmation, contract.Transactional})
+	newest, err := s.store.Sweeps().NewestDue(t.Context(), []contract.MailType{contract.TicketConfirmation, contract.Transactional})
 	require.NoError(t, err)
 	_, err = s.pool.Exec(t.Context(), `UPDATE notifications SET published_at = now() WHERE rescued_at IS NOT NULL`)
 	require.NoError(t, err)
@@ -51,7 +51,7 @@ func TestOnlyARequestThatWasMadeBeforeItsTimeWaitsForTheEvents(t *testing.T) {
 
 	_, err = s.pool.Exec(t.Context(), `UPDATE notifications SET published_at = now() WHERE rescued_at IS NOT NULL`)
 	require.NoError(t, err)
-	newest, err = s.store.NewestDue(t.Context(), []contract.MailType{contract.Transactional})
+	newest, err = s.store.Sweeps().NewestDue(t.Context(), []contract.MailType{contract.Transactional})
 	require.NoError(t, err)
 	require.Zero(t, newest)
 }
@@ -68,9 +68,9 @@ func TestTheEndOfAHoldPublishesNoFirstMessageOfAScheduledEmail(t *testing.T) {
 	require.NoError(t, err)
 	ids := []uuid.UUID{row.ID}
 
-	require.NoError(t, s.wake(t.Context(), ids))
+	require.NoError(t, s.intake().parked().wake(t.Context(), ids))
 	require.Zero(t, s.published())
-	require.NoError(t, s.store.MarkPublished(t.Context(), ids))
-	require.NoError(t, s.wake(t.Context(), ids))
+	require.NoError(t, s.store.Intake().MarkPublished(t.Context(), ids))
+	require.NoError(t, s.intake().parked().wake(t.Context(), ids))
 	require.Equal(t, 1, s.published())
 }

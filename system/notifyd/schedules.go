@@ -31,22 +31,29 @@ func (w wakes) wake(t contract.MailType) {
 	}
 }
 
-// runSchedules publishes the wake-up messages of requests and scheduled emails until ctx ends.
-func (s *service) runSchedules(ctx context.Context) {
+// schedules publishes the wake-up messages of requests and scheduled emails.
+type schedules struct {
+	process
+	tickets, marketing *connections
+	requested          wakes
+	alarm              *lanes.Alarm
+}
+
+func (s schedules) run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	released := newWakes(s.laneTypes())
+	released := newWakes(lanes.Types(s.cfg))
 	gate := s.newGate(released)
 	running.Go(func() { gate.Run(ctx) })
-	for _, t := range s.laneTypes() {
-		lane := sendafter.Config{Type: t, Store: s.store, Messages: s.messages, Retry: s.retry, Log: s.log, Released: released[t]}
-		if slices.Contains(s.requestLanes(), t) {
-			lane.Requested = s.wakes[t]
+	for _, t := range lanes.Types(s.cfg) {
+		lane := sendafter.Config{Type: t, Store: s.tickets.store, Messages: s.tickets.messages, Retry: s.retry, Log: s.log, Released: released[t]}
+		if slices.Contains(lanes.OfRequests(s.cfg), t) {
+			lane.Requested = s.requested[t]
 			lane.QueueLength = s.queueLength(ctx, t)
 		}
 		if t == contract.Marketing {
-			lane.Store = s.marketingStore
-			lane.Messages = s.marketingMessages
+			lane.Store = s.marketing.store
+			lane.Messages = s.marketing.messages
 		}
 		if lanes.WaitsForBacklog(t) {
 			lane.DueBy = gate.DueBy
@@ -58,7 +65,7 @@ func (s *service) runSchedules(ctx context.Context) {
 
 // queueLength has a connection of its own until ctx ends, so that another lane's broken queue slows no reminder.
 // It connects at the first call.
-func (s *service) queueLength(ctx context.Context, t contract.MailType) func(context.Context) (int, error) {
+func (s schedules) queueLength(ctx context.Context, t contract.MailType) func(context.Context) (int, error) {
 	depth := &sweeper.BrokerDepth{URLs: s.cfg.AMQPURLs, Name: "notifyd-" + s.cfg.Instance + " length of " + t.Queue()}
 	context.AfterFunc(ctx, depth.Close)
 	return func(ctx context.Context) (int, error) {
@@ -67,13 +74,13 @@ func (s *service) queueLength(ctx context.Context, t contract.MailType) func(con
 	}
 }
 
-func (s *service) newGate(released wakes) *backlog.Gate {
-	types := slices.DeleteFunc(s.laneTypes(), func(t contract.MailType) bool { return !lanes.WaitsForBacklog(t) })
-	newestDue := func(ctx context.Context) (time.Time, error) { return s.store.NewestDue(ctx, types) }
+func (s schedules) newGate(released wakes) *backlog.Gate {
+	types := slices.DeleteFunc(lanes.Types(s.cfg), func(t contract.MailType) bool { return !lanes.WaitsForBacklog(t) })
+	newestDue := func(ctx context.Context) (time.Time, error) { return s.tickets.store.Sweeps().NewestDue(ctx, types) }
 	wakeAll := func() {
 		for _, t := range types {
 			released.wake(t)
 		}
 	}
-	return backlog.NewGate(s.group("schedule"), backlog.PostgresNote{DB: s.pool}, newestDue, wakeAll, s.retry)
+	return backlog.NewGate(s.group("schedule"), backlog.PostgresNote{DB: s.tickets.pool}, newestDue, wakeAll, s.retry)
 }

@@ -8,14 +8,38 @@ import (
 	"log/slog"
 
 	"mailproof/system/contract"
-	"mailproof/system/delivery/suppressions"
+	"mailproof/system/dispatch/accounts"
 	"mailproof/system/dispatch/failover"
 	"mailproof/system/dispatch/worker"
 	"mailproof/system/notifyd/config"
 	"mailproof/system/outcome/resendhook"
-	"mailproof/system/provider"
 	"mailproof/system/render"
 )
+
+// providers are the accounts that the lanes send with.
+type providers struct {
+	cfg     config.Config
+	primary *worker.Account
+	further *accounts.Accounts // the backup, and marketing's own
+	sms     *smsAccounts
+}
+
+// of makes the senders of a lane, the preferred one first.
+func (p providers) of(t contract.MailType, connections int) ([]worker.Provider, error) {
+	names := connectionNames(p.cfg, t.Lane(), connections)
+	if t.Channel() == contract.SMS {
+		return p.sms.providers(t, names)
+	}
+	if t == contract.Marketing && p.further.Has(failover.Marketing) {
+		return p.further.Add(nil, failover.Marketing, names)
+	}
+	sender, err := p.cfg.Sender(names)
+	primary := []worker.Provider{{Sender: sender, Account: p.primary}}
+	if err != nil || t == contract.Marketing {
+		return primary, err
+	}
+	return p.further.Add(primary, failover.Backup, names)
+}
 
 // connectionNames gives each attempt in progress a name of its own, so that the mail server's
 // log says who held a session.
@@ -25,35 +49,6 @@ func connectionNames(cfg config.Config, lane string, connections int) []string {
 		names[i] = fmt.Sprintf("notifyd-%s.%s-%d", cfg.Instance, lane, i+1)
 	}
 	return names
-}
-
-// newSender makes the sender of one lane of emails.
-func newSender(cfg config.Config, t contract.MailType, connections int) (provider.EmailSender, error) {
-	return cfg.Sender(connectionNames(cfg, t.Lane(), connections))
-}
-
-// relays uses the connections of a lane, so that a campaign's bad addresses take none of the tickets'.
-func (s *service) relays(t contract.MailType) suppressions.Relays {
-	process := s.shared()
-	if t == contract.Marketing {
-		process.Pool = s.marketingPool
-		process.Alerts = s.marketingAlerts
-	}
-	return process.Relays(s.cfg.MarketingLogin())
-}
-
-// providersOf returns those of a lane, the preferred one first.
-func (s *service) providersOf(t contract.MailType, connections int) ([]worker.Provider, error) {
-	names := connectionNames(s.cfg, t.Lane(), connections)
-	if t == contract.Marketing && s.accounts.Has(failover.Marketing) {
-		return s.accounts.Add(nil, failover.Marketing, names)
-	}
-	sender, account, err := s.senderOf(t, connections)
-	providers := []worker.Provider{{Sender: sender, Account: account}}
-	if err != nil || t == contract.Marketing || t.Channel() == contract.SMS {
-		return providers, err
-	}
-	return s.accounts.Add(providers, failover.Backup, names)
 }
 
 // CheckLogins logs in at each SMTP account, if there are several, and prints the results. Only a rejection is an error.

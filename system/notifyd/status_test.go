@@ -68,7 +68,7 @@ func TestStateAndCancellationCoverEverySending(t *testing.T) {
 	second := sendAgain("k")
 	require.Equal(t, delivery.Sending, s.claim(second))
 	require.Equal(t, http.StatusAccepted, s.cancel(url+"k"))
-	_, err := s.store.Accepted(t.Context(), second.ID, 1, "p")
+	_, err := s.store.Attempts().Accepted(t.Context(), second.ID, 1, "p")
 	require.NoError(t, err)
 	for _, deleted := range []string{"", "request:k", "request:k:resend:1"} { // as retention does
 		s.exec(`DELETE FROM notifications WHERE dedupe_key = '` + deleted + `'`)
@@ -85,7 +85,7 @@ func TestStateIsThatOfASendingThatHasNotBounced(t *testing.T) {
 	url := s.serve() + "k"
 	send := func(row delivery.Row) {
 		require.Equal(t, delivery.Sending, s.claim(row))
-		_, err := s.store.Accepted(t.Context(), row.ID, 1, "p")
+		_, err := s.store.Attempts().Accepted(t.Context(), row.ID, 1, "p")
 		require.NoError(t, err)
 	}
 	sendAgain := func(first delivery.Row, n string) delivery.Row {
@@ -119,7 +119,7 @@ func TestStateOfAHeldReminderHasItsOwnTimeAndTheHold(t *testing.T) {
 	t.Parallel()
 	s := newInvoices(t)
 	url, at := s.serve()+"k", time.Now().Add(time.Hour).UTC().Truncate(time.Second)
-	_, err := s.store.Request(t.Context(), contract.Request{Key: "k", To: "a@example.test", Template: "invoice", BookingID: "b1", SendAfter: &at}, false)
+	_, err := s.store.Requests().Request(t.Context(), contract.Request{Key: "k", To: "a@example.test", Template: "invoice", BookingID: "b1", SendAfter: &at}, false)
 	require.NoError(t, err)
 	s.parkCancellation("b1")
 	state := s.state(url)
@@ -158,7 +158,7 @@ func TestCancellationsThatWaitForALockAreAcceptedAndFinishedLater(t *testing.T) 
 	repeats.Wait()
 	require.NoError(t, locker.Close(t.Context()))
 	s.exec(`UPDATE cancellation_holds SET created_at = now() - interval '1 hour'`)
-	require.Eventually(t, func() bool { return s.requests.FinishCancellations(t.Context()) == nil }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return s.intake().requests.FinishCancellations(t.Context()) == nil }, time.Minute, time.Millisecond)
 	require.Equal(t, delivery.Cancelled, s.state(url+"k").Status)
 }
 
@@ -168,14 +168,14 @@ func TestCancellationThatOnlyAHeaderNamesIsShownAsOne(t *testing.T) {
 	require.NoError(t, os.WriteFile(corrected, []byte(`{"event_type":"NotificationCancelled","version":1,"notification":{"key":"another"}}`), 0o600))
 	for _, decision := range [][]string{{"parked", "discard", "1", "--why=garbage"}, {"parked", "replay", "1", "--body", corrected}} {
 		s := newInvoices(t)
-		s.alerts = alerts.New(s.store, s.log, s.metrics, "")
+		s.alerts = alerts.New(s.store.Incidents(), s.log, s.metrics, "")
 		row := s.ask("k", 1, false)
 		record := &kgo.Record{
 			Topic: "t", Key: []byte("k"), Value: []byte(`{"version":1,"notif`),
 			Headers: []kgo.RecordHeader{{Key: "event_type", Value: []byte("NotificationCancelled")}},
 		}
-		require.NoError(t, s.holdCancelled(t.Context(), []*kgo.Record{record}))
-		require.NoError(t, bridge.New(s.bridgeConfig(s.pool, s.store, s.requests)).Handle(t.Context(), []*kgo.Record{record}))
+		require.NoError(t, s.intake().holdCancelled(t.Context(), []*kgo.Record{record}))
+		require.NoError(t, bridge.New(s.intake().bridgeConfig(s.pool, s.store, s.intake().requests)).Handle(t.Context(), []*kgo.Record{record}))
 		require.Contains(t, s.output("parked", "list"), "request k")
 		require.Equal(t, 1, s.count(`alerts WHERE details LIKE '%request k%'`))
 

@@ -36,16 +36,17 @@ func TestWebhooksLeaveConnectionsToTheTickets(t *testing.T) {
 	require.NoError(t, err)
 	defer pool.Close()
 	secret := []byte("a secret of the provider")
-	s := &service{
-		marketingPool: pool, marketingStore: delivery.New(pool, delivery.Config{}), metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
-		bounces: &bounce.Service{Log: slog.New(slog.DiscardHandler)},
+	p := process{
+		metrics: metrics.New(), log: slog.New(slog.DiscardHandler),
 		cfg: config.Config{
 			Settings:            wiring.Settings{WebhookAddr: "127.0.0.1:0", StatementTimeout: time.Hour},
 			ResendWebhookSecret: "whsec_" + base64.StdEncoding.EncodeToString(secret),
 		},
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	run, addr, err := s.webhooks(ctx)
+	c := &connections{process: p, pool: pool, store: delivery.New(pool, delivery.Config{})}
+	s := public{process: p, tickets: c, marketing: c, bounces: &bounce.Service{Log: p.log}}
+	run, addr, err := s.listen(ctx)
 	require.NoError(t, err)
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx) }()

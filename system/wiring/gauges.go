@@ -58,7 +58,7 @@ func (p Process) sampleEmails(ctx context.Context) {
 }
 
 func (p Process) countEmails(ctx context.Context) error {
-	counts, err := p.Store.CountEach(ctx, contract.MailTypes()) // also of a lane that this process lacks: no other one may have it
+	counts, err := p.Store.Rows().CountEach(ctx, contract.MailTypes()) // also of a lane that this process lacks: no other one may have it
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (p Process) providerLog() (log reconciler.Log, done func(), err error) {
 // ReconcilerConfig has everything but the provider's log.
 func (p Process) ReconcilerConfig() reconciler.Config {
 	return reconciler.Config{
-		Store: p.Store, Messages: p.Messages, Count: p.Metrics, Log: p.Log, Returned: p.RecordReturned,
+		Store: p.Store.Outcomes(), Messages: p.Messages, Count: p.Metrics, Log: p.Log, Returned: p.RecordReturned,
 		Bounds:     reconciler.Bounds{Lease: p.Lease, Session: p.ServerSession, Processing: p.ProviderProcessing},
 		Idempotent: p.Delivery.Idempotent, KeyLifetime: cmp.Or(p.KeyLifetime, defaultKeyLifetime), Grace: p.ReconcilerInterval,
 		Batch: 100, Timeout: p.StatementTimeout,
@@ -91,7 +91,7 @@ func (p Process) Reconcile(ctx context.Context, r *reconciler.Reconciler, key st
 	tally, failed := r.Round(ctx, func(row delivery.Row) bool { return key == "" || row.DedupeKey == key })
 	ctx, cancel := context.WithTimeout(ctx, p.StatementTimeout)
 	defer cancel()
-	n, err := p.Store.ResolveUnknown(ctx, string(alerts.MailUnknown))
+	n, err := p.Store.Outcomes().ResolveUnknown(ctx, string(alerts.MailUnknown))
 	if n > 0 {
 		p.Log.Info("alerts resolved", "kind", string(alerts.MailUnknown), "count", n)
 	}
@@ -103,12 +103,14 @@ func (p Process) Reconcile(ctx context.Context, r *reconciler.Reconciler, key st
 func (p Process) RecordReturned(ctx context.Context, row delivery.Row, providerID, event string) error {
 	if event == feedback.Blocklisted.Event {
 		reason := feedback.Blocklisted.Suppress
-		suppress := func(store *delivery.Store) error { return store.SuppressRecipient(ctx, reason, row.DedupeKey, "") }
+		suppress := func(store *delivery.Store) error {
+			return store.Suppressions().SuppressRecipient(ctx, reason, row.DedupeKey, "")
+		}
 		if err := suppressions.Once(ctx, p.Pool, p.Store, suppressions.Digest(row.DedupeKey+providerID, reason), suppress); err != nil {
 			return err
 		}
 	}
-	if err := p.Store.Bounced(ctx, row.DedupeKey); err != nil {
+	if err := p.Store.Outcomes().Bounced(ctx, row.DedupeKey); err != nil {
 		return err
 	}
 	fresh, err := resendhook.Reports{DB: p.Pool}.Write(ctx, row.ID, resendhook.Report{Event: event, ProviderID: providerID})
@@ -123,7 +125,7 @@ func (p Process) ListUnknown(ctx context.Context, limit int) ([]delivery.Row, er
 	if limit < 1 {
 		return nil, fmt.Errorf("limit is %d, must be at least 1", limit)
 	}
-	return p.Store.UnknownRows(ctx, delivery.After{}, limit)
+	return p.Store.Outcomes().UnknownRows(ctx, delivery.After{}, limit)
 }
 
 // Trace shows what happened to the email of a dedupe key, or to those of a booking.

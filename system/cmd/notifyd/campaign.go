@@ -117,7 +117,7 @@ func sendList(cmd *cobra.Command, out io.Writer, req campaign.Request) error {
 				return err
 			}
 			defer pool.Close()
-			cfg.Suppressions = delivery.New(pool, delivery.Config{})
+			cfg.Suppressions = delivery.New(pool, delivery.Config{}).Campaigns()
 		}
 		return answer(campaign.New(cfg).Send(signalled, req))
 	}

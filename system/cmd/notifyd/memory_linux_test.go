@@ -45,7 +45,7 @@ func peakMemory(b *testing.B, program string, emails int, settings ...string) (m
 	defer pool.Close()
 	request := func(r contract.Request) {
 		r.Template, r.To = "scan", r.Key+"@"+r.Key+".test"
-		_, err := delivery.New(pool, delivery.Config{MaxAttempts: 4}).Request(ctx, r, false)
+		_, err := delivery.New(pool, delivery.Config{MaxAttempts: 4}).Requests().Request(ctx, r, false)
 		require.NoError(b, err)
 	}
 	awaitSent := func(want int) {

@@ -145,7 +145,7 @@ func suppressionsListCommand(out io.Writer) *cobra.Command {
 					return suppressions.Export(ctx, store.pool, func(s delivery.Suppression) error { return show(&s) })
 				}
 				return addressInput{}.read(cmd, args, &campaign.Report{}, func(address string) error {
-					s, err := store.SuppressionOf(ctx, address)
+					s, err := store.Suppressions().SuppressionOf(ctx, address)
 					return errors.Join(err, show(s))
 				})
 			})
@@ -255,7 +255,7 @@ func (h addressHashes) countNew(ctx context.Context) (int, error) {
 		for i, hash := range batch {
 			keys[i] = "campaign:any:" + hex.EncodeToString(hash[:])
 		}
-		found, err := delivery.New(pool, delivery.Config{}).SuppressedKeys(ctx, keys)
+		found, err := delivery.New(pool, delivery.Config{}).Campaigns().SuppressedKeys(ctx, keys)
 		if err != nil {
 			return len(h), err
 		}
@@ -295,7 +295,7 @@ func suppressionsLiftCommand(out io.Writer) *cobra.Command {
 					campaign.Report
 				}
 				err := in.read(cmd, args, &result.Report, func(address string) error {
-					lifted, err := store.Lift(ctx, address, reason)
+					lifted, err := store.Suppressions().Lift(ctx, address, reason)
 					if result.Read++; lifted {
 						result.Lifted++
 					}

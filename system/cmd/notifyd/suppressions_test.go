@@ -31,7 +31,7 @@ func TestTheListSurvivesExportAndImport(t *testing.T) {
 	var exported string
 	p.dlq(&exported, "erase", "erased@bücher.test")
 	afterRetention := contract.CampaignKey("spring", "late@x.test")
-	require.NoError(t, delivery.New(p.pool, delivery.Config{}).SuppressRecipient(t.Context(), delivery.ReasonUnsubscribed, afterRetention, ""))
+	require.NoError(t, delivery.New(p.pool, delivery.Config{}).Suppressions().SuppressRecipient(t.Context(), delivery.ReasonUnsubscribed, afterRetention, ""))
 	table := func() (all []string) {
 		require.NoError(t, p.pool.QueryRow(t.Context(), `SELECT array_agg(s::text ORDER BY address_hash) FROM suppressions s`).Scan(&all))
 		return all

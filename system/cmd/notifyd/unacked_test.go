@@ -26,7 +26,7 @@ func TestNoSweeperRescuesAnEmailThatWaitsInALane(t *testing.T) {
 	require.Positive(t, p.count(`SELECT count(*) FROM notifications WHERE status = 'PENDING'`))
 
 	peer := delivery.New(p.pool, delivery.Config{Lease: time.Minute, RetryDelays: []time.Duration{time.Second}, MaxAttempts: 1})
-	rescued, err := peer.OverdueIn(t.Context(), contract.Marketing, time.Hour, 100)
+	rescued, err := peer.Sweeps().OverdueIn(t.Context(), contract.Marketing, time.Hour, 100)
 	require.NoError(t, err)
 	require.Empty(t, rescued)
 }
@@ -36,7 +36,7 @@ func TestTheDefaultGraceReplacesOnlyTheLostMessageOfATicket(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, smtp.Options{})
 	p.start(map[string]string{"NOTIFYD_SWEEPER": "on", "NOTIFYD_SWEEPER_INTERVAL": "1h"})
-	_, err := delivery.New(p.pool, delivery.Config{MaxAttempts: 1}).Insert(t.Context(), []delivery.NewRow{
+	_, err := delivery.New(p.pool, delivery.Config{MaxAttempts: 1}).Intake().Insert(t.Context(), []delivery.NewRow{
 		{DedupeKey: "campaign:c:1", CampaignID: "c", EventID: "c", Type: contract.Marketing, Channel: contract.Email, Recipient: "ben@example.test", Generation: 1},
 		{DedupeKey: "ticket:lost", BookingID: "lost", EventID: "t", Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: "anna@example.test", Generation: 1},
 	})

@@ -14,10 +14,10 @@ type Filter interface {
 // Insert stores alerts in one statement, where their table can do that. It returns those that are new, also if it
 // fails after them. Unlike a [Raiser], it neither logs nor counts them.
 //
-// It asks for the store's type and not for its method, because a table that embeds the store may override RaiseIncident.
+// It asks for the type and not for its method, because a table that embeds it may override RaiseIncident.
 func Insert(ctx context.Context, table Table, all []delivery.Incident) (fresh []delivery.Incident, err error) {
 	switch table := table.(type) {
-	case *delivery.Store:
+	case delivery.Incidents:
 		return table.RaiseIncidents(ctx, all)
 	case Filter:
 		return table.RaiseFiltered(ctx, all)

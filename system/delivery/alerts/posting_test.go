@@ -71,7 +71,7 @@ func (s *shop) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 func (s *shop) process() *Raiser {
-	r := New(delivery.New(s.db, delivery.Config{}), slog.New(slog.DiscardHandler), counts{}, "http://webhook.test")
+	r := New(delivery.New(s.db, delivery.Config{}).Incidents(), slog.New(slog.DiscardHandler), counts{}, "http://webhook.test")
 	r.hook.client.Transport = s
 	return r
 }
@@ -103,7 +103,7 @@ func (s *shop) subjects() (all []string) {
 
 func TestAnotherProcessPostsAStoredAlertWholeAndMasked(t *testing.T) {
 	s := newShop(t)
-	_, err := s.process().RaiseIn(t.Context(), delivery.New(s.db, delivery.Config{}), dead) // its commit gets no answer
+	_, err := s.process().RaiseIn(t.Context(), delivery.New(s.db, delivery.Config{}).Incidents(), dead) // its commit gets no answer
 	require.NoError(t, err)
 	s.exec(`UPDATE alerts SET created_at = '2026-11-30 18:42:46.5+01'`)
 
@@ -126,7 +126,7 @@ func TestAnotherProcessPostsAStoredAlertWholeAndMasked(t *testing.T) {
 func TestOnlyAlertsThatWereStoredForPostingArePosted(t *testing.T) {
 	s := newShop(t)
 	s.exec(`INSERT INTO alerts (kind, dedupe_key, incident, details) VALUES ('mail-dead', 'of the last release', '', '')`)
-	withoutWebhook := New(delivery.New(s.db, delivery.Config{}), slog.New(slog.DiscardHandler), counts{}, "")
+	withoutWebhook := New(delivery.New(s.db, delivery.Config{}).Incidents(), slog.New(slog.DiscardHandler), counts{}, "")
 	require.NoError(t, withoutWebhook.Raise(t.Context(), Alert{Kind: MailDead, Subject: "before the webhook"}))
 	require.NoError(t, s.process().Raise(t.Context(),
 		Alert{Kind: MailDead, Subject: "quiet", Quiet: true}, Alert{Kind: MailDead, Subject: "of the last release"}, Alert{Kind: MailDead, Subject: "new"}))

@@ -50,10 +50,10 @@ const erasePage = 5000
 func Erase(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o EraseOptions) (EraseReport, error) {
 	// First, so that a campaign that is being accepted, or an event that is being read, does not store the address again.
 	if !o.DryRun {
-		if err := store.NoteErasure(ctx, p.known); err != nil {
+		if err := store.Erasures().NoteErasure(ctx, p.known); err != nil {
 			return EraseReport{}, err
 		}
-		if _, err := store.Suppress(ctx, delivery.ReasonErased, p.emails...); err != nil {
+		if _, err := store.Suppressions().Suppress(ctx, delivery.ReasonErased, p.emails...); err != nil {
 			return EraseReport{}, err
 		}
 	}
@@ -67,7 +67,7 @@ func Erase(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Perso
 		own = eraseStep{ordersTable.erase, found.orders, &r.Orders}
 	}
 	err = pgx.BeginFunc(ctx, db, func(tx pgx.Tx) (err error) {
-		if r.Cancelled, r.Messages, err = store.On(tx).Erase(ctx, found.ids); err != nil {
+		if r.Cancelled, r.Messages, err = store.On(tx).Erasures().Erase(ctx, found.ids); err != nil {
 			return err
 		}
 		r.BeingSent = len(found.ids) - r.Messages
@@ -113,7 +113,7 @@ type traces struct {
 func findTraces(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Person, o EraseOptions) (t traces, err error) {
 	keys := map[string]bool{}
 	for after := uuid.Nil(); ; {
-		rows, err := store.Recipients(ctx, after, erasePage)
+		rows, err := store.Erasures().Recipients(ctx, after, erasePage)
 		if err != nil {
 			return t, err
 		}

@@ -51,7 +51,7 @@ func newFixture(t *testing.T) *fixture {
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
 	store := delivery.New(pool, delivery.Config{Lease: time.Hour, MaxAttempts: 3})
-	raiser := alerts.New(store, slog.New(slog.DiscardHandler), metrics.New(), "")
+	raiser := alerts.New(store.Incidents(), slog.New(slog.DiscardHandler), metrics.New(), "")
 	return &fixture{t: t, store: store, Relays: Relays{DB: pool, Program: "notifyd", Addrs: map[string]string{"": "relay.test:25"}, Raise: raiser.Raise}}
 }
 
@@ -76,12 +76,12 @@ func (f *fixture) next(domains int) delivery.Row {
 
 func (f *fixture) sending() delivery.Row {
 	f.t.Helper()
-	made, err := f.store.Insert(f.t.Context(), []delivery.NewRow{{
+	made, err := f.store.Intake().Insert(f.t.Context(), []delivery.NewRow{{
 		DedupeKey: uuid.New().String(), BookingID: "b1", EventID: uuid.New().String(), Type: contract.TicketConfirmation, Channel: contract.Email,
 		Recipient: f.next(5).Recipient, Generation: 1,
 	}})
 	require.NoError(f.t, err)
-	claim, err := f.store.Claim(f.t.Context(), made[0].ID, uuid.New())
+	claim, err := f.store.Attempts().Claim(f.t.Context(), made[0].ID, uuid.New())
 	require.NoError(f.t, err)
 	return *claim.Row
 }
@@ -89,7 +89,7 @@ func (f *fixture) sending() delivery.Row {
 func (f *fixture) sent() delivery.Row {
 	f.t.Helper()
 	row := f.sending()
-	_, err := f.store.Accepted(f.t.Context(), row.ID, row.Token, "queued")
+	_, err := f.store.Attempts().Accepted(f.t.Context(), row.ID, row.Token, "queued")
 	require.NoError(f.t, err)
 	return row
 }
@@ -117,7 +117,7 @@ func TestARunLiftsItsOwnSuppressionsAndNoOther(t *testing.T) {
 	f.sent()
 	complainer := f.next(5)
 	require.NoError(t, f.Rejected(t.Context(), complainer))
-	_, err := f.store.Suppress(t.Context(), delivery.ReasonComplained, complainer.Recipient)
+	_, err := f.store.Suppressions().Suppress(t.Context(), delivery.ReasonComplained, complainer.Recipient)
 	require.NoError(t, err)
 	require.NoError(t, f.Rejected(t.Context(), delivery.Row{Recipient: "c1@mail1.test"}), "it was dead before the run")
 	require.NoError(t, f.Rejected(t.Context(), delivery.Row{Recipient: "gone@mail1.test", Provider: "backup"}))

@@ -50,8 +50,8 @@ func (o Operator) hint(ctx context.Context, key string) (string, error) {
 	case !errors.Is(err, delivery.ErrNoRow), key == "":
 		return "", err
 	}
-	rows, err := o.Store.ByBooking(ctx, key, maxKeys)
-	requests, requestErr := o.Store.Sendings(ctx, contract.RequestKey(key))
+	rows, err := o.Store.Rows().ByBooking(ctx, key, maxKeys)
+	requests, requestErr := o.Store.Rows().Sendings(ctx, contract.RequestKey(key))
 	if err != nil || requestErr != nil {
 		return "", errors.Join(err, requestErr)
 	}

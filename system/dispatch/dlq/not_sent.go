@@ -71,7 +71,7 @@ func (o Operator) recordAbsent(ctx context.Context, tx pgx.Tx, key string, token
 		}
 		token = row.Token
 	}
-	out, err := store.ProvenAbsent(ctx, row.ID, token)
+	out, err := store.Outcomes().ProvenAbsent(ctx, row.ID, token)
 	switch {
 	case err != nil || out.Applied:
 		return out.Row, err

@@ -69,7 +69,7 @@ func (o Operator) pages(ctx context.Context, f delivery.DeadFilter, size int) it
 func (o Operator) page(ctx context.Context, f delivery.DeadFilter, after delivery.After, size int) ([]deadRow, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	rows, err := o.Store.DeadWhere(ctx, f, after, size)
+	rows, err := o.Store.Rows().DeadWhere(ctx, f, after, size)
 	if err != nil {
 		return nil, err
 	}
@@ -228,7 +228,7 @@ func (o Operator) SendAgain(ctx context.Context, r Request) (*Mail, error) {
 		if r.To != nil {
 			row, err = o.copyTo(ctx, tx, r)
 		} else {
-			row, err = o.Store.On(tx).SendCopy(ctx, r.Key, delivery.Copy{Note: r.Note})
+			row, err = o.Store.On(tx).Resends().SendCopy(ctx, r.Key, delivery.Copy{Note: r.Note})
 		}
 		if err != nil {
 			return err
@@ -248,7 +248,7 @@ func (o Operator) SendAgain(ctx context.Context, r Request) (*Mail, error) {
 	err = o.Messages.Publish(ctx, wakeup.Message(row))
 	if err == nil {
 		failpoint.At(fpAgainPublished)
-		err = o.Store.MarkPublished(ctx, []uuid.UUID{row.ID})
+		err = o.Store.Intake().MarkPublished(ctx, []uuid.UUID{row.ID})
 	}
 	if err != nil { // do not fail the request, because a repetition would send a third email
 		o.Log.Warn("second email not marked as published, the sweeper will recover it", logging.DedupeKey, row.DedupeKey, "error", err)
@@ -269,7 +269,7 @@ func (o Operator) Found(ctx context.Context, r Request) (*Mail, error) {
 		if err != nil {
 			return err
 		}
-		if out, err = store.Found(ctx, row.ID, ""); err != nil {
+		if out, err = store.Outcomes().Found(ctx, row.ID, ""); err != nil {
 			return err
 		}
 		if !out.Applied {

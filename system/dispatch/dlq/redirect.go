@@ -27,7 +27,7 @@ func (o Operator) copyTo(ctx context.Context, tx pgx.Tx, r Request) (delivery.Ro
 	if err != nil {
 		return delivery.Row{}, invalid("to: %v", err)
 	}
-	made, err := store.SendCopy(ctx, r.Key, delivery.Copy{To: to, Note: r.Note})
+	made, err := store.Resends().SendCopy(ctx, r.Key, delivery.Copy{To: to, Note: r.Note})
 	if err != nil {
 		return delivery.Row{}, err
 	}
@@ -42,7 +42,7 @@ func parseRecipient(channel contract.Channel, typed string) (string, error) {
 }
 
 func discardDead(ctx context.Context, tx pgx.Tx, store *delivery.Store, r Request) error {
-	sendings, err := store.Sendings(ctx, r.Key)
+	sendings, err := store.Rows().Sendings(ctx, r.Key)
 	if err != nil {
 		return err
 	}

@@ -134,14 +134,14 @@ func (p replay) batch(ctx context.Context, rows []delivery.Row) error {
 func (p replay) move(ctx context.Context, r delivery.Row) (out delivery.Outcome, err error) {
 	err = p.transaction(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		store := p.Store.On(tx)
-		if out, err = store.Replay(ctx, r.ID, p.request.Attempts); err != nil || !out.Applied {
+		if out, err = store.Resends().Replay(ctx, r.ID, p.request.Attempts); err != nil || !out.Applied {
 			return err
 		}
 		if retention.IsPurged(out.Row) { // since it was listed
 			return errPurged
 		}
 		if p.request.RenderAnew {
-			if err := store.ForgetMail(ctx, r.ID); err != nil {
+			if err := store.Resends().ForgetMail(ctx, r.ID); err != nil {
 				return err
 			}
 		}

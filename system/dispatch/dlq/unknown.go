@@ -22,7 +22,7 @@ func (o Operator) DiscardUnknown(ctx context.Context, r Request) (*Case, error) 
 		if err != nil {
 			return err
 		}
-		out, err := store.Discard(ctx, row.ID)
+		out, err := store.Outcomes().Discard(ctx, row.ID)
 		switch {
 		case err != nil:
 			return err
@@ -33,7 +33,7 @@ func (o Operator) DiscardUnknown(ctx context.Context, r Request) (*Case, error) 
 		if fresh, err := writeAudit(ctx, tx, "discard", out.Row, r); !fresh {
 			return err
 		}
-		if _, err := store.ResolveUnknown(ctx, string(alerts.MailUnknown)); err != nil {
+		if _, err := store.Outcomes().ResolveUnknown(ctx, string(alerts.MailUnknown)); err != nil {
 			return err
 		}
 		return retention.SchedulePurge(ctx, tx, out.Row)

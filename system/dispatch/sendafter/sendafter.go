@@ -102,13 +102,13 @@ type finder func(ctx context.Context, limit int) ([]delivery.Row, error)
 
 func (cfg Config) findAll(ctx context.Context, limit int) ([]delivery.Row, error) {
 	if cfg.DueBy == nil {
-		return cfg.Store.Scheduled(ctx, cfg.Type, limit)
+		return cfg.Store.Sweeps().Scheduled(ctx, cfg.Type, limit)
 	}
-	return cfg.Store.ScheduledBy(ctx, cfg.Type, limit, cfg.DueBy())
+	return cfg.Store.Sweeps().ScheduledBy(ctx, cfg.Type, limit, cfg.DueBy())
 }
 
 func (cfg Config) findRequests(ctx context.Context, limit int) ([]delivery.Row, error) {
-	return cfg.Store.ScheduledBy(ctx, cfg.Type, limit, time.Time{})
+	return cfg.Store.Sweeps().ScheduledBy(ctx, cfg.Type, limit, time.Time{})
 }
 
 // round returns how many messages it has published. It logs its error.
@@ -146,7 +146,7 @@ func (cfg Config) publish(ctx context.Context, find finder, limit int) (int, err
 	if err := cfg.Messages.Publish(ctx, wakeup.Messages(rows)...); err != nil {
 		return 0, err
 	}
-	err = cfg.Retry.Do(ctx, "mark rows as published", nil, func(ctx context.Context) error { return cfg.Store.MarkPublished(ctx, ids) })
+	err = cfg.Retry.Do(ctx, "mark rows as published", nil, func(ctx context.Context) error { return cfg.Store.Intake().MarkPublished(ctx, ids) })
 	if err != nil {
 		return 0, err
 	}

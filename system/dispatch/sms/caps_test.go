@@ -31,7 +31,7 @@ func TestCapsHoldForConcurrentSenders(t *testing.T) {
 	race := func(to string, refusal error) (allowed []delivery.Row) {
 		rows, errs := make([]delivery.Row, 12), make([]error, 12)
 		for i := range rows {
-			made, err := store.Request(ctx, contract.Request{Key: uuid.New().String(), Channel: contract.SMS, To: to}, false)
+			made, err := store.Requests().Request(ctx, contract.Request{Key: uuid.New().String(), Channel: contract.SMS, To: to}, false)
 			require.NoError(t, err)
 			rows[i] = made.Row
 		}

@@ -285,7 +285,7 @@ func (s *Sweeper) replace(ctx context.Context, lane Lane, grace time.Duration) e
 // While messages wait in the queue, the consumers' windows are full and count too.
 // With an empty queue, a message that was published before can only be in a
 // window. The process that holds it there restarts the grace of its row: see
-// [delivery.Store.MarkUnacked].
+// [delivery.Attempts.MarkUnacked].
 func (s *Sweeper) lostAfter(ctx context.Context, lane Lane) (grace time.Duration, known bool, err error) {
 	queryCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()

@@ -35,7 +35,7 @@ func (u *unackedSet) remove(d *amqp.Delivery) {
 	delete(u.deliveries, d)
 }
 
-// Unacked returns the rows whose messages the lane has held for at least minAge: see [delivery.Store.MarkUnacked].
+// Unacked returns the rows whose messages the lane has held for at least minAge: see [delivery.Attempts.MarkUnacked].
 func (w *Worker) Unacked(minAge time.Duration) (ids []uuid.UUID) {
 	w.unacked.mu.Lock()
 	defer w.unacked.mu.Unlock()

@@ -146,11 +146,11 @@ type Config struct {
 	// Providers has the primary first. Several providers need a Router, which the lanes of a process share.
 	Providers []Provider
 	Router    *failover.Router
-	// FailOver is [delivery.Store.FailOver]; nil means that each row keeps its provider.
+	// FailOver is [delivery.Attempts.FailOver]; nil means that each row keeps its provider.
 	FailOver func(ctx context.Context, id uuid.UUID, token int64, provider, cause string) (string, error)
-	// EndUnsendable is [delivery.Store.EndUnsendable]. Without it, an email that needs no provider waits for its claim.
+	// EndUnsendable is [delivery.Attempts.EndUnsendable]. Without it, an email that needs no provider waits for its claim.
 	EndUnsendable func(ctx context.Context, ids []uuid.UUID) (settled []delivery.Row, err error)
-	// MarkDelayed is [delivery.Store.MarkDelayed]. It may be nil.
+	// MarkDelayed is [delivery.Attempts.MarkDelayed]. It may be nil.
 	MarkDelayed func(ctx context.Context, id uuid.UUID, delay time.Duration) error
 	// AddressRejected is called when a reply says that the row's address is bad, and decides whether to suppress the
 	// address. With nil, each such reply suppresses the address.

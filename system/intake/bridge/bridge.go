@@ -99,12 +99,12 @@ type Config struct {
 	StaleAfter time.Duration
 	// Requests is nil where such events are parked.
 	Requests Requests
-	// InsertSMS is [delivery.Store.InsertUnlessCancelled], because an earlier release leaves no tombstone for
+	// InsertSMS is [delivery.Intake.InsertUnlessCancelled], because an earlier release leaves no tombstone for
 	// an SMS. It is nil where no SMS are sent.
 	InsertSMS func(context.Context, []delivery.NewRow) ([]delivery.Inserted, error)
-	// MarkWaiting is [delivery.Store.MarkWaiting]. If it is nil, each batch marks its own rows through Store.
+	// MarkWaiting is [delivery.Intake.MarkWaiting]. If it is nil, each batch marks its own rows through Store.
 	MarkWaiting func(ctx context.Context, ids []uuid.UUID) error
-	// CancelEach is [delivery.Store.CancelEach]. If it is nil, each cancellation is a call of Store.
+	// CancelEach is [delivery.Intake.CancelEach]. If it is nil, each cancellation is a call of Store.
 	CancelEach func(context.Context, []delivery.CancelRequest) ([]delivery.Cancelling, error)
 	// ApplyEach is Requests.Apply for a batch. It returns, for each event, nil or the reason to park it.
 	// If it is nil, each event is a call of Requests.

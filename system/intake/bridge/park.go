@@ -60,14 +60,14 @@ var largePayload = []byte(`{"name":"` + strings.Repeat("x", 1500) + `"}`)
 func Works(ctx context.Context, pool *pgxpool.Pool, store *delivery.Store) error {
 	return parked.Works(ctx, pool, func(tx pgx.Tx) error {
 		id := "works:" + uuid.New().String()
-		_, err := store.On(tx).Insert(ctx, []delivery.NewRow{{
+		_, err := store.On(tx).Intake().Insert(ctx, []delivery.NewRow{{
 			DedupeKey: id, BookingID: id, EventID: id, Type: contract.TicketConfirmation, Channel: contract.Email, Generation: 1,
 			Payload: largePayload,
 		}})
 		if err != nil {
 			return err
 		}
-		_, err = store.On(tx).Cancel(ctx, delivery.CancelRequest{BookingID: id, DedupeKey: id, Generation: 1})
+		_, err = store.On(tx).Intake().Cancel(ctx, delivery.CancelRequest{BookingID: id, DedupeKey: id, Generation: 1})
 		return err
 	})
 }

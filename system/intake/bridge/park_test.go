@@ -92,8 +92,8 @@ func processAfterRepair(t *testing.T, pool *pgxpool.Pool, r *kgo.Record, repair 
 	log, store := slog.New(slog.DiscardHandler), delivery.New(pool, delivery.Config{MaxAttempts: 4})
 	quick := retry.Retrier{Backoff: retry.Backoff{First: time.Millisecond, Max: time.Millisecond}, Log: log}
 	b := New(Config{
-		Store: store, Parker: Holds{Pool: pool}, Alerts: newWorld(), Metrics: metrics.New(), Log: log, Retry: quick,
-		StaleAfter: 1e6 * time.Hour, Timeout: limit, CancelEach: store.CancelEach, MarkWaiting: store.MarkWaiting,
+		Store: store.Intake(), Parker: Holds{Pool: pool}, Alerts: newWorld(), Metrics: metrics.New(), Log: log, Retry: quick,
+		StaleAfter: 1e6 * time.Hour, Timeout: limit, CancelEach: store.Intake().CancelEach, MarkWaiting: store.Intake().MarkWaiting,
 	})
 	var tries, parked atomic.Int32
 	h := kafka.Handler{

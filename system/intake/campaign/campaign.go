@@ -78,17 +78,6 @@ type LineError struct {
 
 func (e *LineError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Reason) }
 
-// Store is what campaigns need of the row store.
-type Store interface {
-	Insert(ctx context.Context, rows []delivery.NewRow) ([]delivery.Inserted, error)
-	MarkPublished(ctx context.Context, ids []uuid.UUID) error
-	CampaignStopped(ctx context.Context, id string) (*time.Time, error)
-	CampaignPurged(ctx context.Context, id string) (bool, error)
-	StopCampaign(ctx context.Context, id string) error
-	Campaign(ctx context.Context, id string) (delivery.CampaignState, error)
-	CountDue(ctx context.Context, t contract.MailType) (int64, error)
-}
-
 // Reports counts, by event, what the mail provider reported about the emails of a
 // campaign after it had accepted them.
 type Reports interface {

@@ -9,7 +9,7 @@ import (
 	"mailproof/system/delivery"
 )
 
-// Suppressions finds the keys whose address must get no marketing: see [delivery.Store.InsertSuppressed].
+// Suppressions finds the keys whose address must get no marketing: see [delivery.Campaigns.InsertSuppressed].
 type Suppressions interface {
 	SuppressedKeys(ctx context.Context, keys []string) ([]string, error)
 	InsertSuppressed(ctx context.Context, campaignID string, keys []string) (found []string, made int, err error)
@@ -65,7 +65,7 @@ const (
 	tallyTimeout = 5 * time.Second
 )
 
-// keyFinder has the optional methods of [Suppressions], which a [delivery.Store] has.
+// keyFinder has the optional methods of [Suppressions], which [delivery.Campaigns] has.
 type keyFinder interface {
 	ExistingKeys(ctx context.Context, keys []string) ([]string, error)
 	CampaignPurged(ctx context.Context, id string) (bool, error)

@@ -24,7 +24,7 @@ const (
 	longestRound = 2 * time.Second
 )
 
-// Admission checks the rows of [delivery.Store.Unchecked] as a POST is checked. It admits each, or makes it DEAD.
+// Admission checks the rows of [delivery.Requests.Unchecked] as a POST is checked. It admits each, or makes it DEAD.
 type Admission struct {
 	Service *Service
 	// Dead raises the alerts of rows that have become DEAD.
@@ -60,7 +60,7 @@ func (a *Admission) Round(ctx context.Context) (left Progress, failed error) {
 	var last *delivery.Row
 	for {
 		reading, cancel := context.WithTimeout(ctx, a.Service.cfg.Timeout)
-		rows, err := a.Service.cfg.Store.Unchecked(reading, last, uncheckedBatch)
+		rows, err := a.Service.cfg.Store.Requests().Unchecked(reading, last, uncheckedBatch)
 		cancel()
 		if err != nil {
 			return left, err
@@ -122,7 +122,7 @@ func (a *Admission) decide(ctx context.Context, rows []delivery.Row) (decided in
 func (a *Admission) check(ctx context.Context, row delivery.Row) (refusal delivery.Unfit, isRefused bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Service.cfg.Timeout)
 	defer cancel()
-	row.Attachments, err = a.Service.cfg.Store.Attachments(ctx, row)
+	row.Attachments, err = a.Service.cfg.Store.Rows().Attachments(ctx, row)
 	if err != nil {
 		return refusal, false, err
 	}
@@ -141,7 +141,7 @@ func (a *Admission) store(ctx context.Context, fit []delivery.Row, unfit []deliv
 	cfg := a.Service.cfg
 	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()
-	admitted, err := cfg.Store.Admit(ctx, fit)
+	admitted, err := cfg.Store.Requests().Admit(ctx, fit)
 	if err != nil {
 		return 0, err
 	}
@@ -152,7 +152,7 @@ func (a *Admission) store(ctx context.Context, fit []delivery.Row, unfit []deliv
 		cfg.Metrics.Request(outcomeAccepted)
 		cfg.Log.Info("request admitted", logging.DedupeKey, row.DedupeKey)
 	}
-	refused, err := cfg.Store.Refuse(ctx, unfit)
+	refused, err := cfg.Store.Requests().Refuse(ctx, unfit)
 	if err != nil {
 		return len(admitted), err
 	}

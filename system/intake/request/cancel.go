@@ -64,7 +64,7 @@ func (s *Service) cancel(r *http.Request, key string) (isStored bool, err error)
 }
 
 func (s *Service) hold(ctx context.Context, key string) error {
-	isMistaken, err := s.cfg.Store.IsMistakenKey(ctx, key)
+	isMistaken, err := s.cfg.Store.Requests().IsMistakenKey(ctx, key)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (s *Service) hold(ctx context.Context, key string) error {
 // stateAfterCancel says only that a cancellation is on record, if the key has no state yet or the service is busy.
 func (s *Service) stateAfterCancel(r *http.Request, key string) (state map[string]any, err error) {
 	err = s.inPlace(r, s.cancelling, func(ctx context.Context) error {
-		encoded, err := s.cfg.Store.State(ctx, key)
+		encoded, err := s.cfg.Store.Requests().State(ctx, key)
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func (s *Service) FinishCancellations(ctx context.Context) error {
 }
 
 func (s *Service) storeCancel(ctx context.Context, key string) error {
-	got, err := s.impatient.CancelRequested(ctx, key)
+	got, err := s.impatient.Requests().CancelRequested(ctx, key)
 	if err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func (s *Service) post(r *http.Request, asked posted) (got delivery.Requested, e
 		patience = largeBodyPatience
 	}
 	err = untilUnlocked(r.Context(), patience, func() (err error) {
-		got, err = s.applyInPlace(r, own, s.impatient, event)
+		got, err = s.applyInPlace(r, own, s.impatient.Requests(), event)
 		return err
 	})
 	return got, err

@@ -26,7 +26,7 @@ func (s *Service) markReopened(ctx context.Context, batch []Event) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	generations, err := s.cfg.Store.Reopened(ctx, bookings)
+	generations, err := s.cfg.Store.Requests().Reopened(ctx, bookings)
 	if err != nil {
 		return err
 	}

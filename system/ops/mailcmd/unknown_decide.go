@@ -138,6 +138,6 @@ func (p Program) decideMany(ctx context.Context, o dlq.Operator, decide decision
 func endAlerts(ctx context.Context, o dlq.Operator) error {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	_, err := o.Store.ResolveUnknown(ctx, string(alerts.MailUnknown))
+	_, err := o.Store.Outcomes().ResolveUnknown(ctx, string(alerts.MailUnknown))
 	return err
 }

@@ -16,7 +16,7 @@ import (
 
 func (s site) cancel(booking string) {
 	s.t.Helper()
-	_, err := s.store.Cancel(s.t.Context(), delivery.CancelRequest{BookingID: booking, DedupeKey: "ticket:" + booking, Generation: 1})
+	_, err := s.store.Intake().Cancel(s.t.Context(), delivery.CancelRequest{BookingID: booking, DedupeKey: "ticket:" + booking, Generation: 1})
 	require.NoError(s.t, err)
 }
 
@@ -45,7 +45,7 @@ func TestSearchFindsAMessageWhoseCancellationCameFirst(t *testing.T) {
 	}
 
 	s.cancel("old")
-	_, err := s.store.Insert(ctx, []delivery.NewRow{{
+	_, err := s.store.Intake().Insert(ctx, []delivery.NewRow{{
 		DedupeKey: "ticket:old", BookingID: "old", EventID: "old", Type: contract.TicketConfirmation, Channel: contract.Email,
 		Recipient: "bob@example.test", Generation: 1, Stale: true,
 	}})
@@ -56,9 +56,9 @@ func TestSearchFindsAMessageWhoseCancellationCameFirst(t *testing.T) {
 		{Key: "invoice", To: "carl@example.test", Template: "invoice"},
 		{Key: "code", To: "+4915112345678", Template: "code", Channel: contract.SMS},
 	} {
-		_, err = s.store.CancelRequested(ctx, r.Key)
+		_, err = s.store.Requests().CancelRequested(ctx, r.Key)
 		require.NoError(t, err)
-		_, err = s.store.Request(ctx, r, false)
+		_, err = s.store.Requests().Request(ctx, r, false)
 		require.NoError(t, err)
 		require.Equal(t, []string{"request:" + r.Key}, s.search(r.To).keys())
 	}
@@ -128,10 +128,10 @@ func TestAnErasedPersonStaysUnfindable(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	const anna, phone = "anna@example.test", "+4915112345678"
-	_, err := s.store.Suppress(t.Context(), delivery.ReasonUnsubscribed, anna) // the erasure does not replace this reason
+	_, err := s.store.Suppressions().Suppress(t.Context(), delivery.ReasonUnsubscribed, anna) // the erasure does not replace this reason
 	require.NoError(t, err)
 	for booking, named := range map[string]string{"b3": "", "b5": phone} {
-		_, err = s.store.Cancel(t.Context(), delivery.CancelRequest{
+		_, err = s.store.Intake().Cancel(t.Context(), delivery.CancelRequest{
 			BookingID: booking, DedupeKey: "sms:" + booking, Generation: 1, Type: contract.TextMessage, Channel: contract.SMS, Recipient: named,
 		})
 		require.NoError(t, err)
@@ -241,7 +241,7 @@ func TestAMessageIsShownInOneState(t *testing.T) {
 	s.add("ticket:b1", "anna@example.test", "")
 	row, err := s.store.ByKey(ctx, "ticket:b1")
 	require.NoError(t, err)
-	_, err = s.store.Claim(ctx, row.ID, uuid.New())
+	_, err = s.store.Attempts().Claim(ctx, row.ID, uuid.New())
 	require.NoError(t, err)
 	tx, err := s.db.Begin(ctx)
 	require.NoError(t, err)
@@ -253,7 +253,7 @@ func TestAMessageIsShownInOneState(t *testing.T) {
 	testwait.Until(t, func() bool {
 		return s.count(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) > 0
 	}, "the page waits for the attempts")
-	_, err = s.store.On(tx).Permanent(ctx, row.ID, row.Token+1, delivery.Refusal{Err: "permanent at rcpt: 550 User unknown"})
+	_, err = s.store.On(tx).Attempts().Permanent(ctx, row.ID, row.Token+1, delivery.Refusal{Err: "permanent at rcpt: 550 User unknown"})
 	require.NoError(t, err)
 	require.NoError(t, tx.Commit(ctx))
 	text := (<-shown).text()

@@ -25,7 +25,7 @@ const (
 // request asks for an email with a file.
 func (s site) request(key, to, reference string) {
 	s.t.Helper()
-	_, err := s.store.Request(s.t.Context(), contract.Request{
+	_, err := s.store.Requests().Request(s.t.Context(), contract.Request{
 		Key: key, To: to, Template: "refund", Reference: reference,
 		Attachments: []contract.Attachment{{Filename: "refund.pdf", Content: []byte("%PDF")}},
 	}, false)
@@ -76,7 +76,7 @@ func TestACorrectedCopyReplacesADeadEmail(t *testing.T) {
 
 	s.attempt("ticket:b1:resend:2", delivery.Sent, "")
 	require.NoError(t, pgx.BeginFunc(t.Context(), s.db, func(tx pgx.Tx) error {
-		_, err := s.store.On(tx).Replace(t.Context(), s.row("ticket:b1:resend:2"))
+		_, err := s.store.On(tx).Resends().Replace(t.Context(), s.row("ticket:b1:resend:2"))
 		return err
 	}))
 	require.Equal(t, corrected, s.row("ticket:b1:resend:3").Recipient, "the copy for an email that the provider gave up")
@@ -92,12 +92,12 @@ func TestACorrectedCopyIsRefused(t *testing.T) {
 	}
 	s.request("cancelled", typo, "")
 	s.attempt("request:cancelled", delivery.Sent, "")
-	_, err := s.store.CancelRequested(t.Context(), "cancelled")
+	_, err := s.store.Requests().CancelRequested(t.Context(), "cancelled")
 	require.NoError(t, err)
 	s.request("waiting", typo, "")
 	s.erase("erased@example.test")
 	s.erase("+4915100000000")
-	_, err = s.store.Suppress(t.Context(), delivery.ReasonBounced, "bounced@example.test")
+	_, err = s.store.Suppressions().Suppress(t.Context(), delivery.ReasonBounced, "bounced@example.test")
 	require.NoError(t, err)
 
 	for _, c := range []struct{ key, to, reason string }{
@@ -143,14 +143,14 @@ func TestErasingTheWrongAddressSparesTheCorrectedCopy(t *testing.T) {
 	require.Empty(t, s.row("request:k").Recipient)
 	require.Equal(t, 1, s.files())
 	s.attempt("request:k:resend:1", delivery.Sent, "")
-	raw, err := s.store.State(t.Context(), "k")
+	raw, err := s.store.Requests().State(t.Context(), "k")
 	require.NoError(t, err)
 	var state struct{ Status delivery.Status }
 	require.NoError(t, json.Unmarshal(raw, &state))
 	require.Equal(t, delivery.Sent, state.Status)
 
 	require.NoError(t, s.sendAgain("request:k", nil))
-	files, err := s.store.Attachments(t.Context(), s.row("request:k:resend:2"))
+	files, err := s.store.Rows().Attachments(t.Context(), s.row("request:k:resend:2"))
 	require.NoError(t, err)
 	require.Len(t, files, 1)
 

@@ -70,7 +70,7 @@ func (p *page) message(ctx context.Context, key, done string) (screen, error) {
 }
 
 func (p *page) messageIn(ctx context.Context, state, key, done string) (screen, error) {
-	sendings, err := p.store.Sendings(ctx, key)
+	sendings, err := p.store.Rows().Sendings(ctx, key)
 	i := slices.IndexFunc(sendings, func(r delivery.Row) bool { return r.DedupeKey == key })
 	if i < 0 {
 		return problem(http.StatusNotFound, "No message has this key", "Finished messages are deleted after "+trace.Span(p.Retention)+"."), err
@@ -106,7 +106,7 @@ func (p *page) messageIn(ctx context.Context, state, key, done string) (screen, 
 // addCancellation adds to the timeline when one was received.
 func (p *page) addCancellation(ctx context.Context, facts trace.Facts, m *message) error {
 	r := facts.Row
-	c, err := p.store.CancelOf(ctx, r.BookingID)
+	c, err := p.store.Rows().CancelOf(ctx, r.BookingID)
 	if err != nil {
 		return err
 	}

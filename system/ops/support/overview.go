@@ -162,7 +162,7 @@ func (p *page) addPiles(ctx context.Context, o *overview) error {
 }
 
 func (p *page) addLanes(ctx context.Context, o *overview) error {
-	all, err := p.store.CountEach(ctx, p.Lanes)
+	all, err := p.store.Rows().CountEach(ctx, p.Lanes)
 	if err != nil {
 		return err
 	}

@@ -129,7 +129,7 @@ func TestAnswerComesFirst(t *testing.T) {
 		require.Contains(t, strings.ReplaceAll(r.text(), "2: M", "2 M"), c.says)
 		require.Equal(t, c.actions, r.actions(), c)
 
-		_, err := s.store.Cancel(t.Context(), delivery.CancelRequest{
+		_, err := s.store.Intake().Cancel(t.Context(), delivery.CancelRequest{
 			BookingID: fmt.Sprint(i), DedupeKey: key, Generation: 1, Type: contract.TicketConfirmation, Channel: contract.Email,
 		})
 		require.NoError(t, err)
@@ -148,13 +148,13 @@ func TestSearchExplainsAMissingMessage(t *testing.T) {
 	require.Contains(t, s.search("b7").text(), "parked event 1")
 	require.NotContains(t, s.search("b8").text(), "parked event")
 
-	_, err := s.store.Suppress(ctx, delivery.ReasonUnsubscribed, "anna@example.test")
+	_, err := s.store.Suppressions().Suppress(ctx, delivery.ReasonUnsubscribed, "anna@example.test")
 	require.NoError(t, err)
-	_, _, err = s.store.InsertSuppressed(ctx, "spring", []string{contract.CampaignKey("spring", "anna@example.test")})
+	_, _, err = s.store.Campaigns().InsertSuppressed(ctx, "spring", []string{contract.CampaignKey("spring", "anna@example.test")})
 	require.NoError(t, err)
 	require.Regexp(t, "unsubscribed.*spring.*gets no marketing", s.search("Anna@example.test").text())
 
-	_, err = s.store.Request(ctx, contract.Request{Key: "old", To: "bob@example.test", Template: "invoice"}, false)
+	_, err = s.store.Requests().Request(ctx, contract.Request{Key: "old", To: "bob@example.test", Template: "invoice"}, false)
 	require.NoError(t, err)
 	s.attempt("request:old", delivery.Sent, "")
 	s.exec(`DELETE FROM notifications WHERE status = 'SENT'`)

@@ -21,7 +21,7 @@ func (p *page) addReferenced(ctx context.Context, q trace.Query, after string, l
 		keys = keys[:pageSize]
 		l.OlderReferenced = "?" + url.Values{"q": {q.Text}, "after": {contract.RequestKey(keys[pageSize-1])}}.Encode()
 	}
-	requests, err := p.store.RequestedEach(ctx, keys)
+	requests, err := p.store.Requests().RequestedEach(ctx, keys)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func TestAReferenceFindsItsEmailsAlsoAfterTheRetention(t *testing.T) {
 	s.attempt("request:receipt", delivery.Sent, "")
 	require.NoError(t, s.sendAgain("request:receipt", new(corrected)))
 	s.request("reminder", typo, reference)
-	_, err := s.store.CancelRequested(t.Context(), "reminder")
+	_, err := s.store.Requests().CancelRequested(t.Context(), "reminder")
 	require.NoError(t, err)
 	s.request("other", typo, "order-43")
 

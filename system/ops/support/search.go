@@ -72,7 +72,7 @@ func (p *page) list(ctx context.Context, link url.Values, after, sql string, arg
 	for i, f := range found {
 		ids[i] = f.ID
 	}
-	rows, err := p.store.ByIDs(ctx, ids)
+	rows, err := p.store.Rows().ByIDs(ctx, ids)
 	if err != nil {
 		return l, err
 	}
@@ -140,7 +140,7 @@ func (p *page) addContext(ctx context.Context, q trace.Query, l *list) (err erro
 	if err != nil {
 		return err
 	}
-	request, err := p.store.Requested(ctx, q.CallersKey())
+	request, err := p.store.Requests().Requested(ctx, q.CallersKey())
 	if err != nil {
 		return unlessNoRow(err)
 	}
@@ -164,7 +164,7 @@ func (p *page) suppression(ctx context.Context, recipient string) (string, error
 	if !strings.Contains(recipient, "@") {
 		return "", nil
 	}
-	s, err := p.store.SuppressionOf(ctx, recipient)
+	s, err := p.store.Suppressions().SuppressionOf(ctx, recipient)
 	if s == nil {
 		return "", err
 	}

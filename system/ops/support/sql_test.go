@@ -156,16 +156,16 @@ func insert(b *testing.B, s *delivery.Store, n int, campaign string) uuid.UUID {
 			r.DedupeKey, r.BookingID, r.CampaignID, r.Type = contract.CampaignKey(campaign, id), "", campaign, contract.Marketing
 		}
 	}
-	made, err := s.Insert(b.Context(), rows)
+	made, err := s.Intake().Insert(b.Context(), rows)
 	require.NoError(b, err)
 	return made[0].ID
 }
 
 func send(b *testing.B, s *delivery.Store, id uuid.UUID) {
-	require.NoError(b, s.MarkPublished(b.Context(), []uuid.UUID{id}))
-	_, err := s.Claim(b.Context(), id, uuid.New())
+	require.NoError(b, s.Intake().MarkPublished(b.Context(), []uuid.UUID{id}))
+	_, err := s.Attempts().Claim(b.Context(), id, uuid.New())
 	require.NoError(b, err)
-	out, err := s.Accepted(b.Context(), id, 1, "id")
+	out, err := s.Attempts().Accepted(b.Context(), id, 1, "id")
 	require.NoError(b, err)
 	require.True(b, out.Applied)
 }

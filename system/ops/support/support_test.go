@@ -141,7 +141,7 @@ func (s site) add(key, to, payload string) {
 		r.Type = contract.TextMessage
 	}
 	r.Channel = r.Type.Channel()
-	_, err := s.store.Insert(s.t.Context(), []delivery.NewRow{r})
+	_, err := s.store.Intake().Insert(s.t.Context(), []delivery.NewRow{r})
 	require.NoError(s.t, err)
 }
 
@@ -151,18 +151,18 @@ func (s site) attempt(key string, ends delivery.Status, reply string) {
 	ctx := s.t.Context()
 	row, err := s.store.ByKey(ctx, key)
 	require.NoError(s.t, err)
-	_, err = s.store.Claim(ctx, row.ID, uuid.New())
+	_, err = s.store.Attempts().Claim(ctx, row.ID, uuid.New())
 	require.NoError(s.t, err)
 	var out delivery.Outcome
 	switch token := row.Token + 1; ends {
 	case delivery.Sent:
-		out, err = s.store.Accepted(ctx, row.ID, token, reply)
+		out, err = s.store.Attempts().Accepted(ctx, row.ID, token, reply)
 	case delivery.Dead:
-		out, err = s.store.Permanent(ctx, row.ID, token, delivery.Refusal{Err: reply})
+		out, err = s.store.Attempts().Permanent(ctx, row.ID, token, delivery.Refusal{Err: reply})
 	case delivery.Failed:
-		out, err = s.store.Transient(ctx, row.ID, token, delivery.Refusal{Err: reply})
+		out, err = s.store.Attempts().Transient(ctx, row.ID, token, delivery.Refusal{Err: reply})
 	default:
-		out, err = s.store.Ambiguous(ctx, row.ID, token, reply)
+		out, err = s.store.Attempts().Ambiguous(ctx, row.ID, token, reply)
 	}
 	require.NoError(s.t, err)
 	require.Equal(s.t, ends, out.Row.Status)

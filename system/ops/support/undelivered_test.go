@@ -49,7 +49,7 @@ func TestUndeliveredMessageIsListedUntilSomebodyActs(t *testing.T) {
 				require.Equal(t, []string{"send-again"}, s.open(key).actions())
 			},
 			"cancelled": func(id, key string) {
-				_, err := s.store.Cancel(t.Context(), delivery.CancelRequest{BookingID: id, DedupeKey: key, Generation: 1})
+				_, err := s.store.Intake().Cancel(t.Context(), delivery.CancelRequest{BookingID: id, DedupeKey: key, Generation: 1})
 				require.NoError(t, err)
 			},
 			"erased": func(_, key string) { s.exec(`UPDATE notifications SET recipient = '' WHERE dedupe_key = $1`, key) },
@@ -119,12 +119,12 @@ func TestSuppressionSaysHowToLiftIt(t *testing.T) {
 		delivery.ReasonBounced: "Once the address works", delivery.ReasonComplained: "Only if its owner asks",
 	} {
 		address := string(reason) + "@example.test"
-		_, err := s.store.Suppress(t.Context(), reason, address)
+		_, err := s.store.Suppressions().Suppress(t.Context(), reason, address)
 		require.NoError(t, err)
 		require.Regexp(t, condition+".*notifyd suppressions lift --reason "+string(reason), s.search(address).text())
 	}
 	s = newSite(t, func(c *Config, _ *httpserver.Config) { c.Lanes = []contract.MailType{contract.TicketConfirmation} })
-	_, err := s.store.Suppress(t.Context(), delivery.ReasonBounced, "anna@example.test")
+	_, err := s.store.Suppressions().Suppress(t.Context(), delivery.ReasonBounced, "anna@example.test")
 	require.NoError(t, err)
 	require.NotContains(t, s.search("anna@example.test").text(), "suppressions lift")
 }

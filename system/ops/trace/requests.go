@@ -52,7 +52,7 @@ func (t Tracer) addRequests(ctx context.Context, q Query, s *Report) error {
 	if !slices.Contains(keys, q.CallersKey()) {
 		keys = append(keys, q.CallersKey())
 	}
-	requests, err := t.Store.RequestedEach(ctx, keys)
+	requests, err := t.Store.Requests().RequestedEach(ctx, keys)
 	if err != nil {
 		return err
 	}

@@ -92,11 +92,11 @@ func (t Tracer) Tombstones(ctx context.Context, events []ParkedEvent) (all []del
 		if name == "" || !utf8.ValidString(name) || strings.ContainsRune(name, 0) {
 			continue
 		}
-		tickets, err := t.Store.ByBooking(ctx, name, most)
+		tickets, err := t.Store.Rows().ByBooking(ctx, name, most)
 		if err != nil {
 			return nil, err
 		}
-		requested, err := t.Store.Sendings(ctx, contract.RequestKey(name))
+		requested, err := t.Store.Rows().Sendings(ctx, contract.RequestKey(name))
 		if err != nil {
 			return nil, err
 		}

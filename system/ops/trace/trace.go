@@ -139,7 +139,7 @@ func (t Tracer) ofRecipient(ctx context.Context, q Query, none Report) (Report, 
 	if err != nil || len(ids) == 0 {
 		return none, err
 	}
-	rows, err := t.Store.ByIDs(ctx, ids)
+	rows, err := t.Store.Rows().ByIDs(ctx, ids)
 	if err != nil {
 		return none, err
 	}
@@ -210,7 +210,7 @@ func (t Tracer) ofKeyOrBooking(ctx context.Context, asked string) (Report, error
 		}
 	}
 	if s.BookingID != "" {
-		if s.Cancel, err = t.Store.CancelOf(ctx, s.BookingID); err != nil {
+		if s.Cancel, err = t.Store.Rows().CancelOf(ctx, s.BookingID); err != nil {
 			return s, err
 		}
 	}
@@ -228,9 +228,9 @@ func (t Tracer) ofKeyOrBooking(ctx context.Context, asked string) (Report, error
 
 func (t Tracer) rows(ctx context.Context, asked delivery.Row, booking string) ([]delivery.Row, error) {
 	if booking == "" {
-		return t.Store.Sendings(ctx, asked.DedupeKey)
+		return t.Store.Rows().Sendings(ctx, asked.DedupeKey)
 	}
-	return t.Store.ByBooking(ctx, booking, most)
+	return t.Store.Rows().ByBooking(ctx, booking, most)
 }
 
 // Mail reads everything that belongs to one row.
@@ -243,13 +243,13 @@ func (t Tracer) Mail(ctx context.Context, r delivery.Row) (Mail, error) {
 		m.ProviderID = *r.ProviderMsgID
 	}
 	var err error
-	if m.Alerts, err = t.Store.AlertsOf(ctx, alerts.Kinds(), r.DedupeKey); err != nil {
+	if m.Alerts, err = t.Store.Rows().AlertsOf(ctx, alerts.Kinds(), r.DedupeKey); err != nil {
 		return m, err
 	}
 	for i := range m.Alerts {
 		m.Alerts[i].Details = logging.Mask(m.Alerts[i].Details)
 	}
-	if m.Events, err = t.Store.MailEventsOf(ctx, r); err != nil {
+	if m.Events, err = t.Store.Rows().MailEventsOf(ctx, r); err != nil {
 		return m, err
 	}
 	facts, err := t.Facts(ctx, r)

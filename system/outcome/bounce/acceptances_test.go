@@ -50,14 +50,14 @@ func (f *fixture) awaitRetry(m message) message {
 	atLeastOnce := delivery.New(f.DB, delivery.Config{
 		RetryDelays: []time.Duration{time.Hour}, Policies: map[contract.MailType]delivery.Policy{contract.TicketConfirmation: delivery.AtLeastOnce},
 	})
-	_, err := atLeastOnce.Ambiguous(f.t.Context(), m.row.ID, m.row.Token, "no reply")
+	_, err := atLeastOnce.Attempts().Ambiguous(f.t.Context(), m.row.ID, m.row.Token, "no reply")
 	require.NoError(f.t, err)
 	return m
 }
 
 func (f *fixture) refuse(m message) message {
 	f.t.Helper()
-	_, err := f.Store.Transient(f.t.Context(), m.row.ID, m.row.Token, delivery.Refusal{Err: "451"})
+	_, err := f.Store.Attempts().Transient(f.t.Context(), m.row.ID, m.row.Token, delivery.Refusal{Err: "451"})
 	require.NoError(f.t, err)
 	return m
 }

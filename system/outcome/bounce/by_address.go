@@ -37,7 +37,7 @@ func (s *Service) recordByAddress(ctx context.Context, from source, r report) (r
 		return resendhook.Ignored, nil
 	}
 	return resultOf(suppressions.Once(ctx, s.DB, s.Store, digest, func(store *delivery.Store) error {
-		_, err := store.Suppress(ctx, reason, r.recipient)
+		_, err := store.Suppressions().Suppress(ctx, reason, r.recipient)
 		return err
 	}))
 }

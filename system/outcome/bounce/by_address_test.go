@@ -25,7 +25,7 @@ func delayedBounce(to, eventID string) string {
 
 func (f *fixture) isSuppressed(to string) bool {
 	f.t.Helper()
-	found, err := f.Store.SuppressionOf(f.t.Context(), to)
+	found, err := f.Store.Suppressions().SuppressionOf(f.t.Context(), to)
 	require.NoError(f.t, err)
 	return found != nil
 }
@@ -100,7 +100,7 @@ func TestAnUnsubscribeFromAllEmailsNeedsNoStoredEmail(t *testing.T) {
 				require.Equal(t, "1", f.query(`SELECT count(*)::text FROM suppressions WHERE address_hash = $1`, address.Hash(source+"@xn--mller-kva.test")))
 			}
 
-			_, err := f.Store.Lift(t.Context(), m.to, "")
+			_, err := f.Store.Suppressions().Lift(t.Context(), m.to, "")
 			require.NoError(t, err)
 			report()
 			require.False(t, f.isSuppressed(m.to), "a repeat for %s", m.to)
@@ -117,7 +117,7 @@ func TestRepeatWithoutReferenceKeepsASuppressionLifted(t *testing.T) {
 	f := newFixture(t)
 	m := f.sent("anna")
 	require.Equal(t, http.StatusOK, f.postSendGrid(testToken, delayedBounce(m.to, "1")))
-	lifted, err := f.Store.Lift(t.Context(), m.to, delivery.ReasonBounced)
+	lifted, err := f.Store.Suppressions().Lift(t.Context(), m.to, delivery.ReasonBounced)
 	require.NoError(t, err)
 	require.True(t, lifted)
 	require.Equal(t, http.StatusOK, f.postSendGrid(testToken, delayedBounce(m.to, "1")))

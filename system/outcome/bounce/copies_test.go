@@ -139,7 +139,7 @@ func TestEventsOfADeliveryAndTheBounceOfAnotherCopy(t *testing.T) {
 
 	cancelled := f.sentCopies("cancelled", 2)
 	f.reportCopy(cancelled, "-b")
-	_, err := f.Store.Cancel(t.Context(), delivery.CancelRequest{BookingID: "b1", DedupeKey: cancelled.row.DedupeKey, Generation: 1})
+	_, err := f.Store.Intake().Cancel(t.Context(), delivery.CancelRequest{BookingID: "b1", DedupeKey: cancelled.row.DedupeKey, Generation: 1})
 	require.NoError(t, err)
 	f.reportCopy(cancelled, "+a")
 	assert.Equal(t, "EmailCancelTooLate", f.decisiveEvent(cancelled))
@@ -160,7 +160,7 @@ func TestResendsCopiesAreToldApart(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	handler, err := resendhook.New(resendhook.Config{
-		Secret: "whsec_" + base64.StdEncoding.EncodeToString([]byte(testToken)), Store: f.Store, Reports: resendhook.Reports{DB: f.DB},
+		Secret: "whsec_" + base64.StdEncoding.EncodeToString([]byte(testToken)), Store: f.Store.Outcomes(), Reports: resendhook.Reports{DB: f.DB},
 		Tag: "key", KeyOf: func(tag string) (string, bool) { return tag, true }, Count: f.seen, Log: f.Log, Timeout: time.Minute,
 	})
 	require.NoError(t, err)

@@ -74,7 +74,7 @@ func (h handler) recordDeliveries(ctx context.Context, reports []report) error {
 		return err
 	}
 	for _, key := range withBounce {
-		if err := s.Store.Reported(ctx, key); err != nil {
+		if err := s.Store.Outcomes().Reported(ctx, key); err != nil {
 			return err
 		}
 	}

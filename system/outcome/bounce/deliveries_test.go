@@ -29,7 +29,7 @@ func (f *fixture) outcome(m message) string {
 
 func (f *fixture) loseReply(m message) message {
 	f.t.Helper()
-	_, err := f.Store.Ambiguous(f.t.Context(), m.row.ID, m.row.Token, "no reply")
+	_, err := f.Store.Attempts().Ambiguous(f.t.Context(), m.row.ID, m.row.Token, "no reply")
 	require.NoError(f.t, err)
 	return m
 }
@@ -81,14 +81,14 @@ func TestDeliveryBeforeTheOutcome(t *testing.T) {
 	f.accept(accepted)
 	f.exec(`UPDATE notifications SET locked_until = now() - interval '1 hour' WHERE id = $1`, crashed.row.ID)
 	afterLease := delivery.New(f.DB, delivery.Config{Lease: time.Nanosecond, Events: "mail.events"})
-	_, err := afterLease.Claim(t.Context(), crashed.row.ID, uuid.New())
+	_, err := afterLease.Attempts().Claim(t.Context(), crashed.row.ID, uuid.New())
 	require.NoError(t, err)
 
 	waiting := f.sending("waiting")
 	atLeastOnce := delivery.New(f.DB, delivery.Config{
 		RetryDelays: []time.Duration{time.Hour}, Policies: map[contract.MailType]delivery.Policy{contract.TicketConfirmation: delivery.AtLeastOnce},
 	})
-	out, err := atLeastOnce.Ambiguous(t.Context(), waiting.row.ID, waiting.row.Token, "no reply")
+	out, err := atLeastOnce.Attempts().Ambiguous(t.Context(), waiting.row.ID, waiting.row.Token, "no reply")
 	require.NoError(t, err)
 	require.Equal(t, delivery.Failed, out.Row.Status)
 	f.deliver(waiting)
@@ -121,7 +121,7 @@ func TestDeliveryCountsOnlyForItsEmailAndRecipient(t *testing.T) {
 	first := f.loseReply(f.sending("first"))
 	var again delivery.Row
 	err := pgx.BeginFunc(t.Context(), f.DB, func(tx pgx.Tx) (err error) {
-		again, err = f.Store.On(tx).SendAgain(t.Context(), first.row.DedupeKey)
+		again, err = f.Store.On(tx).Resends().SendAgain(t.Context(), first.row.DedupeKey)
 		return err
 	})
 	require.NoError(t, err)
@@ -130,7 +130,7 @@ func TestDeliveryCountsOnlyForItsEmailAndRecipient(t *testing.T) {
 	assert.Equal(t, "PENDING", f.status(message{row: again}), "the operator's copy is another email")
 
 	dead := f.sending("dead")
-	_, err = f.Store.Permanent(t.Context(), dead.row.ID, dead.row.Token, delivery.Refusal{Err: "554"})
+	_, err = f.Store.Attempts().Permanent(t.Context(), dead.row.ID, dead.row.Token, delivery.Refusal{Err: "554"})
 	require.NoError(t, err)
 	f.deliver(dead)
 	assert.Equal(t, "DEAD arrived EmailFailed", f.outcome(dead))

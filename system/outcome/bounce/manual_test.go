@@ -21,7 +21,7 @@ import (
 // viaResend takes the type of the event, and further fields of its data after a comma.
 func viaResend(f *fixture, m message, fields, secret string) int {
 	handler, err := resendhook.New(resendhook.Config{
-		Secret: "whsec_" + base64.StdEncoding.EncodeToString([]byte(testToken)), Store: f.Store, Reports: resendhook.Reports{DB: f.DB}, Suppressions: f.Store,
+		Secret: "whsec_" + base64.StdEncoding.EncodeToString([]byte(testToken)), Store: f.Store.Outcomes(), Reports: resendhook.Reports{DB: f.DB}, Suppressions: resendhook.Suppressions{DB: f.DB, Store: f.Store},
 		Tag: "key", KeyOf: func(tag string) (string, bool) { return tag, true }, Count: f.seen, Log: f.Log, Timeout: time.Minute,
 	})
 	require.NoError(f.t, err)
@@ -150,7 +150,7 @@ func TestEverySourceFollowsTheManualsTable(t *testing.T) {
 			}
 			assert.Equal(t, want, report(), "%s from %s", name, source)
 			assert.Equal(t, strings.HasSuffix(name, "from all emails"), strings.HasSuffix(f.effects(m), ":unsubscribed"), "%s from %s", name, source)
-			_, err := f.Store.Lift(t.Context(), m.to, "")
+			_, err := f.Store.Suppressions().Lift(t.Context(), m.to, "")
 			require.NoError(t, err)
 			assert.Equal(t, [2]bool{want[0], false}, report(), "%s from %s, repeated after a lift", name, source)
 		}

@@ -220,7 +220,7 @@ func TestOneEventOfABatchDoesNotStopTheOthers(t *testing.T) {
 	require.Equal(t, hard, f.effects(last))
 	require.Equal(t, "bounced suppressed:bounced", f.effects(early), "the event waits for SENT")
 
-	_, err := f.Store.Ambiguous(t.Context(), early.row.ID, early.row.Token, "no reply")
+	_, err := f.Store.Attempts().Ambiguous(t.Context(), early.row.ID, early.row.Token, "no reply")
 	require.NoError(t, err)
 	require.Equal(t, "SENT", f.status(early), "the report has proved it")
 	require.Equal(t, http.StatusOK, f.postSendGrid(testToken, events...))

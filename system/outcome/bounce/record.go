@@ -102,9 +102,9 @@ func (s *Service) recordWithoutRow(ctx context.Context, r report, ref reference,
 	switch {
 	case r.kind.Suppress == "":
 	case s.secret.Load().tag(r.recipient) == ref.tag:
-		_, err = s.Store.Suppress(ctx, r.kind.Suppress, r.recipient)
+		_, err = s.Store.Suppressions().Suppress(ctx, r.kind.Suppress, r.recipient)
 	case !keyWasReused: // a campaign's key names its recipient
-		err = s.Store.SuppressRecipient(ctx, r.kind.Suppress, ref.key, "")
+		err = s.Store.Suppressions().SuppressRecipient(ctx, r.kind.Suppress, ref.key, "")
 	}
 	return resendhook.Known, err
 }
@@ -113,7 +113,7 @@ func (s *Service) recordWithoutRow(ctx context.Context, r report, ref reference,
 func (s *Service) recordUnsubscribe(ctx context.Context, r report, row delivery.Row) error {
 	digest := suppressions.Digest(row.ID.String()+r.eventID, r.kind.Suppress)
 	return suppressions.Once(ctx, s.DB, s.Store, digest, func(store *delivery.Store) error {
-		return store.SuppressRecipient(ctx, r.kind.Suppress, row.DedupeKey, "")
+		return store.Suppressions().SuppressRecipient(ctx, r.kind.Suppress, row.DedupeKey, "")
 	})
 }
 
@@ -137,7 +137,7 @@ func (s *Service) recordForRow(ctx context.Context, r report, row delivery.Row, 
 			return "", err
 		}
 	}
-	return resendhook.Bounced, s.Store.Reported(ctx, row.DedupeKey)
+	return resendhook.Bounced, s.Store.Outcomes().Reported(ctx, row.DedupeKey)
 }
 
 // settle treats a report as the proof that a server accepted the email. An UNKNOWN or waiting row becomes SENT
@@ -146,7 +146,7 @@ func (s *Service) settle(ctx context.Context, row delivery.Row, providerID strin
 	if row.Status == delivery.Sent {
 		return row, resendhook.Known, nil
 	}
-	out, err := s.Store.Accepted(ctx, row.ID, noClaim, providerID)
+	out, err := s.Store.Attempts().Accepted(ctx, row.ID, noClaim, providerID)
 	switch {
 	case out.Applied:
 		return out.Row, resendhook.Found, err
@@ -183,7 +183,7 @@ func (s *Service) write(ctx context.Context, r report, row delivery.Row, c copie
 		if err != nil || r.kind.Suppress == "" || isRelaysWord {
 			return err
 		}
-		return s.Store.On(tx).SuppressRecipient(ctx, r.kind.Suppress, row.DedupeKey, "")
+		return s.Store.On(tx).Suppressions().SuppressRecipient(ctx, r.kind.Suppress, row.DedupeKey, "")
 	})
 	if err == nil && first {
 		s.Count.ProviderReport(row.Type.Lane(), r.kind.Event)

@@ -35,7 +35,7 @@ func TestRepeatsChangeNothing(t *testing.T) {
 	require.Equal(t, hard, f.effects(m))
 	require.Equal(t, 1, f.seen.count("report bounced"))
 
-	_, err := f.Store.Lift(t.Context(), m.to, "")
+	_, err := f.Store.Suppressions().Lift(t.Context(), m.to, "")
 	require.NoError(t, err)
 	f.postEmail(m.hardBounce())
 	require.Equal(t, soft, f.effects(m), "the suppression stays lifted")
@@ -45,11 +45,11 @@ func TestReportBeforeTheOutcome(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	unknown, waiting, dead := f.sending("unknown"), f.sending("waiting"), f.sending("dead")
-	_, err := f.Store.Ambiguous(t.Context(), unknown.row.ID, unknown.row.Token, "no reply")
+	_, err := f.Store.Attempts().Ambiguous(t.Context(), unknown.row.ID, unknown.row.Token, "no reply")
 	require.NoError(t, err)
-	_, err = f.Store.Transient(t.Context(), waiting.row.ID, waiting.row.Token, delivery.Refusal{Err: "451"})
+	_, err = f.Store.Attempts().Transient(t.Context(), waiting.row.ID, waiting.row.Token, delivery.Refusal{Err: "451"})
 	require.NoError(t, err)
-	_, err = f.Store.Permanent(t.Context(), dead.row.ID, dead.row.Token, delivery.Refusal{Err: "554"})
+	_, err = f.Store.Attempts().Permanent(t.Context(), dead.row.ID, dead.row.Token, delivery.Refusal{Err: "554"})
 	require.NoError(t, err)
 	for _, m := range []message{unknown, waiting} {
 		f.postEmail(m.hardBounce())
@@ -74,7 +74,7 @@ func TestReportAfterRetention(t *testing.T) {
 		f.postEmail(email)
 	}
 	for to, want := range map[string]bool{ticket.to: true, offer.to: true, next.to: false, "other@example.test": false, "redacted@example.test": false} {
-		found, err := f.Store.SuppressionOf(t.Context(), to)
+		found, err := f.Store.Suppressions().SuppressionOf(t.Context(), to)
 		require.NoError(t, err)
 		require.Equal(t, want, found != nil, to)
 	}
@@ -156,10 +156,10 @@ func TestNoStatementScansTheTable(t *testing.T) {
 
 	store := f.Store.On(explainedTx{tx, e})
 	require.NoError(t, copies.WriteBounce(t.Context(), e, copies.Copy{Email: m.row.ID, ProviderID: "b"}))
-	require.NoError(t, store.Reported(t.Context(), m.row.DedupeKey))
+	require.NoError(t, store.Outcomes().Reported(t.Context(), m.row.DedupeKey))
 	_, err = copies.WriteDeliveries(t.Context(), e, copies.Copy{Email: m.row.ID, ProviderID: "a"})
 	require.NoError(t, err)
-	require.NoError(t, store.Reported(t.Context(), m.row.DedupeKey))
+	require.NoError(t, store.Outcomes().Reported(t.Context(), m.row.DedupeKey))
 	_, err = copies.Of(t.Context(), e, m.row.ID)
 	require.NoError(t, err)
 	bounds := map[string]int64{

@@ -119,7 +119,7 @@ func newFixture(t *testing.T, changes ...func(*Settings)) *fixture {
 		DB: pool, Count: f.seen, Log: logging.New(f.seen, slog.LevelDebug), Timeout: time.Minute,
 		Store: delivery.New(pool, delivery.Config{Lease: time.Hour, MaxAttempts: 3, RetryDelays: []time.Duration{time.Hour}, Events: "mail.events"}),
 	}
-	f.Relays = suppressions.Relays{DB: pool, Raise: alerts.New(f.Store, f.Log, metrics.New(), "").Raise}
+	f.Relays = suppressions.Relays{DB: pool, Raise: alerts.New(f.Store.Incidents(), f.Log, metrics.New(), "").Raise}
 	for _, change := range changes {
 		change(&f.Settings)
 	}
@@ -152,11 +152,11 @@ func (f *fixture) sending(name string) message {
 
 func (f *fixture) sendingAs(key, to string) message {
 	f.t.Helper()
-	made, err := f.Store.Insert(f.t.Context(), []delivery.NewRow{{
+	made, err := f.Store.Intake().Insert(f.t.Context(), []delivery.NewRow{{
 		DedupeKey: key, BookingID: "b1", EventID: uuid.New().String(), Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: to, Generation: 1,
 	}})
 	require.NoError(f.t, err)
-	claim, err := f.Store.Claim(f.t.Context(), made[0].ID, uuid.New())
+	claim, err := f.Store.Attempts().Claim(f.t.Context(), made[0].ID, uuid.New())
 	require.NoError(f.t, err)
 	raw, err := f.Renderer(f.renderer.Render)(*claim.Row)
 	require.NoError(f.t, err)
@@ -167,7 +167,7 @@ func (f *fixture) sendingAs(key, to string) message {
 
 func (f *fixture) accept(m message) message {
 	f.t.Helper()
-	_, err := f.Store.Accepted(f.t.Context(), m.row.ID, m.row.Token, "queued-1")
+	_, err := f.Store.Attempts().Accepted(f.t.Context(), m.row.ID, m.row.Token, "queued-1")
 	require.NoError(f.t, err)
 	return m
 }

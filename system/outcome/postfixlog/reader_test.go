@@ -113,15 +113,15 @@ func (s *shop) row(key string) delivery.Row {
 // claim returns a SENDING row with its email.
 func (s *shop) claim(key string) delivery.Row {
 	ctx := s.t.Context()
-	made, err := s.Store.Insert(ctx, []delivery.NewRow{{
+	made, err := s.Store.Intake().Insert(ctx, []delivery.NewRow{{
 		DedupeKey: key, BookingID: key, EventID: key, Type: contract.TicketConfirmation, Channel: contract.Email, Recipient: strings.ReplaceAll(key, ":", ".") + "@Example.test", Generation: 1,
 	}})
 	require.NoError(s.t, err)
-	claim, err := s.Store.Claim(ctx, made[0].ID, uuid.New())
+	claim, err := s.Store.Attempts().Claim(ctx, made[0].ID, uuid.New())
 	require.NoError(s.t, err)
 	raw, err := s.render(*claim.Row)
 	require.NoError(s.t, err)
-	_, err = s.Store.StoreRendered(ctx, claim.Row.ID, claim.Row.Token, raw)
+	_, err = s.Store.Attempts().StoreRendered(ctx, claim.Row.ID, claim.Row.Token, raw)
 	require.NoError(s.t, err)
 	return s.row(key)
 }
@@ -138,12 +138,12 @@ func (s *shop) deliver(key string) delivery.Row {
 }
 
 func (s *shop) confirm(row delivery.Row) {
-	_, err := s.Store.Accepted(s.t.Context(), row.ID, row.Token, cmp.Or(s.queueIDs[row.DedupeKey], "B1"))
+	_, err := s.Store.Attempts().Accepted(s.t.Context(), row.ID, row.Token, cmp.Or(s.queueIDs[row.DedupeKey], "B1"))
 	require.NoError(s.t, err)
 }
 
 func (s *shop) loseReply(row delivery.Row) {
-	_, err := s.Store.Ambiguous(s.t.Context(), row.ID, row.Token, "no reply")
+	_, err := s.Store.Attempts().Ambiguous(s.t.Context(), row.ID, row.Token, "no reply")
 	require.NoError(s.t, err)
 	s.exec(`INSERT INTO alerts (kind, dedupe_key, incident, details) VALUES ('mail-unknown', $1, $2, '')`, row.DedupeKey, fmt.Sprint(row.Token))
 }
@@ -205,7 +205,7 @@ func TestAnOldLogSaysNothingOfANewAttempt(t *testing.T) {
 	s := newShop(t).incident()
 	log := textOf(s.lines)
 	s.read(log)
-	claim, err := s.Store.Claim(t.Context(), s.row("missing").ID, uuid.New())
+	claim, err := s.Store.Attempts().Claim(t.Context(), s.row("missing").ID, uuid.New())
 	require.NoError(t, err)
 	s.loseReply(*claim.Row)
 	s.confirm(s.deliver("latest"))
@@ -232,7 +232,7 @@ func TestOnlyAnUnresolvedAttemptIsSettledBeforeItsRetry(t *testing.T) {
 	s.exec(`UPDATE notifications SET type = 'TRANSACTIONAL'`)
 	s.loseReply(waiting)
 	require.Equal(t, delivery.Failed, s.row("waiting").Status)
-	_, err := s.Store.Transient(t.Context(), deferred.ID, deferred.Token, delivery.Refusal{Err: "451"})
+	_, err := s.Store.Attempts().Transient(t.Context(), deferred.ID, deferred.Token, delivery.Refusal{Err: "451"})
 	require.NoError(t, err)
 
 	s.read(textOf(s.lines))

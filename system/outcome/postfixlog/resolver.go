@@ -185,7 +185,7 @@ func (r *resolver) markSent(ctx context.Context, u *unresolved, t *transaction, 
 	if !r.DryRun {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		out, err := r.Store.Accepted(ctx, u.id, noClaim, u.reference)
+		out, err := r.Store.Attempts().Accepted(ctx, u.id, noClaim, u.reference)
 		switch {
 		case err != nil:
 			return err
@@ -303,9 +303,9 @@ func (r *resolver) provenAbsent(ctx context.Context, e email) (delivery.Outcome,
 
 func recordAbsence(ctx context.Context, store *delivery.Store, e email) (delivery.Outcome, error) {
 	if e.status == delivery.Unknown {
-		return store.ProvenAbsent(ctx, e.id, e.token)
+		return store.Outcomes().ProvenAbsent(ctx, e.id, e.token)
 	}
-	return store.AbsentBeforeRetry(ctx, e.id, e.status, e.version)
+	return store.Outcomes().AbsentBeforeRetry(ctx, e.id, e.status, e.version)
 }
 
 func (r *resolver) publish(ctx context.Context, timeout time.Duration) {
@@ -327,7 +327,7 @@ func (r *resolver) resolveAlerts(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	_, err := r.Store.ResolveUnknown(ctx, string(alerts.MailUnknown))
+	_, err := r.Store.Outcomes().ResolveUnknown(ctx, string(alerts.MailUnknown))
 	return err
 }
 

@@ -66,7 +66,7 @@ func (r *resolver) holdRetries(ctx context.Context, p *prover, waiting []*unreso
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	held, err := r.Store.AwaitEvidence(ctx, ids)
+	held, err := r.Store.Outcomes().AwaitEvidence(ctx, ids)
 	if err != nil {
 		return fmt.Errorf("put off %d retries: %w", len(ids), err)
 	}
@@ -78,7 +78,7 @@ func (r *resolver) holdRetries(ctx context.Context, p *prover, waiting []*unreso
 	return nil
 }
 
-// retryIsNearWithin spares the queries for an email whose retry [delivery.Store.AwaitEvidence] would not move yet.
+// retryIsNearWithin spares the queries for an email whose retry [delivery.Outcomes.AwaitEvidence] would not move yet.
 const retryIsNearWithin = 30 * time.Second
 
 func (e email) isRetryNear() bool { return e.retryAt.Sub(e.clock.database) < retryIsNearWithin }

@@ -103,9 +103,9 @@ func TestAProofOfAbsenceEndsOnlyTheWaitForAnUnknownOutcome(t *testing.T) {
 	s.exec(`UPDATE notifications SET dot_token = NULL WHERE dedupe_key = 'old-worker'`)
 	s.loseReply(s.claim("throttled"))
 	s.exec(`UPDATE notifications SET next_attempt_at = now() WHERE dedupe_key = 'throttled'`)
-	second, err := s.Store.Claim(t.Context(), s.row("throttled").ID, uuid.New())
+	second, err := s.Store.Attempts().Claim(t.Context(), s.row("throttled").ID, uuid.New())
 	require.NoError(t, err)
-	_, err = s.Store.Transient(t.Context(), second.Row.ID, second.Token, delivery.Refusal{Err: "421", Free: true, RetryAfter: time.Hour})
+	_, err = s.Store.Attempts().Transient(t.Context(), second.Row.ID, second.Token, delivery.Refusal{Err: "421", Free: true, RetryAfter: time.Hour})
 	require.NoError(t, err)
 	s.age(time.Minute)
 	r, pass := s.newStoppedResolver()
@@ -148,7 +148,7 @@ func TestAnEmailWhoseEverySessionBreaksSlowsDownAndEnds(t *testing.T) {
 		require.GreaterOrEqual(t, cases[0].nextProof.Sub(began), resendDelay(row.Attempts))
 		delays = append(delays, resendDelay(row.Attempts))
 		require.NoError(t, r.round(t.Context(), atEnd))
-		claim, err := s.Store.Claim(t.Context(), row.ID, uuid.New())
+		claim, err := s.Store.Attempts().Claim(t.Context(), row.ID, uuid.New())
 		require.NoError(t, err)
 		row = *claim.Row
 	}

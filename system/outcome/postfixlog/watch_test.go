@@ -68,7 +68,7 @@ func TestALeaseThatEndedBeforeTheReaderBeganNeedsNoWait(t *testing.T) {
 
 func (s *shop) endLeases() {
 	s.exec(`UPDATE notifications SET locked_until = now() - interval '1 second' WHERE status = 'SENDING'`)
-	ended, err := delivery.New(s.DB, delivery.Config{Lease: time.Microsecond, MaxAttempts: 3}).LeaseOver(s.t.Context(), 10)
+	ended, err := delivery.New(s.DB, delivery.Config{Lease: time.Microsecond, MaxAttempts: 3}).Sweeps().LeaseOver(s.t.Context(), 10)
 	require.NoError(s.t, err)
 	require.Len(s.t, ended, 1)
 }

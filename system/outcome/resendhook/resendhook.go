@@ -62,7 +62,9 @@ const Tolerance = 5 * time.Minute
 type Store interface {
 	ByKey(ctx context.Context, key string) (delivery.Row, error)
 	Found(ctx context.Context, id uuid.UUID, providerID string) (delivery.Outcome, error)
+	AcceptedLate(ctx context.Context, id uuid.UUID, providerID string) (delivery.Outcome, error)
 	Bounced(ctx context.Context, key string) error
+	Reported(ctx context.Context, key string) error
 }
 
 // ReportStore stores the provider's reports: see [Reports.Write].
@@ -344,10 +346,7 @@ func (h *Handler) recordCopy(ctx context.Context, row delivery.Row, means meanin
 	} else if withBounce, err := copies.WriteDeliveries(ctx, reports.DB, reported); err != nil || len(withBounce) == 0 {
 		return err
 	}
-	if store, ok := h.cfg.Store.(*delivery.Store); ok {
-		return store.Reported(ctx, row.DedupeKey)
-	}
-	return nil
+	return h.cfg.Store.Reported(ctx, row.DedupeKey)
 }
 
 // apply suppresses the address and settles the row, unless the event is about somebody else.
@@ -387,10 +386,8 @@ func (h *Handler) settle(ctx context.Context, row delivery.Row, providerID strin
 		}
 		row = out.Row
 	}
-	// Store is released, and cannot get a method.
-	if store, ok := h.cfg.Store.(*delivery.Store); ok && row.Status.Waiting() && row.Unresolved > 0 {
-		const noClaim = 0 // the token of no worker
-		out, err := store.Accepted(ctx, row.ID, noClaim, providerID)
+	if row.Status.Waiting() && row.Unresolved > 0 {
+		out, err := h.cfg.Store.AcceptedLate(ctx, row.ID, providerID)
 		if err != nil {
 			return row, Failing, err
 		}

@@ -37,6 +37,13 @@ type rows struct {
 
 var errUnavailable = errors.New("the database is away")
 
+// AcceptedLate is refused, as for a row whose attempt is still running. Package notifyd tests it on Postgres.
+func (r *rows) AcceptedLate(_ context.Context, _ uuid.UUID, _ string) (delivery.Outcome, error) {
+	return delivery.Outcome{Row: delivery.Row{Status: delivery.Sending}}, nil
+}
+
+func (r *rows) Reported(context.Context, string) error { return nil }
+
 func (r *rows) ByKey(_ context.Context, key string) (delivery.Row, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

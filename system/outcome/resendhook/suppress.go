@@ -8,15 +8,30 @@ import (
 	netmail "net/mail"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"mailproof/system/contract/address"
 	"mailproof/system/delivery"
 	"mailproof/system/delivery/suppressions"
 	"mailproof/system/outcome/feedback"
 )
 
-// Suppressor stops marketing to the recipient of an email: see [delivery.Store.SuppressRecipient].
+// Suppressor stops marketing to the recipient of an email, unless it has seen the report with this digest.
 type Suppressor interface {
-	SuppressRecipient(ctx context.Context, reason delivery.SuppressionReason, key, sentTo string) error
+	SuppressOnce(ctx context.Context, digest []byte, reason delivery.SuppressionReason, key, sentTo string) error
+}
+
+// Suppressions is the [Suppressor] of a store on DB.
+type Suppressions struct {
+	DB    *pgxpool.Pool
+	Store *delivery.Store
+}
+
+// SuppressOnce implements [Suppressor].
+func (s Suppressions) SuppressOnce(ctx context.Context, digest []byte, reason delivery.SuppressionReason, key, sentTo string) error {
+	return suppressions.Once(ctx, s.DB, s.Store, digest, func(store *delivery.Store) error {
+		return store.Suppressions().SuppressRecipient(ctx, reason, key, sentTo)
+	})
 }
 
 // kind translates the event for the rules of all providers. recipient is empty if the email's row does not name it.
@@ -46,15 +61,7 @@ func (h *Handler) suppress(ctx context.Context, id string, reason delivery.Suppr
 	if reason == "" || h.cfg.Suppressions == nil {
 		return nil
 	}
-	// Suppressor and ReportStore are released, and cannot get a method.
-	reports, hasDB := h.cfg.Reports.(Reports)
-	store, isStore := h.cfg.Suppressions.(*delivery.Store)
-	if !hasDB || !isStore {
-		return h.cfg.Suppressions.SuppressRecipient(ctx, reason, key, sentTo)
-	}
-	return suppressions.Once(ctx, reports.DB, store, suppressions.Digest(key+id, reason), func(store *delivery.Store) error {
-		return store.SuppressRecipient(ctx, reason, key, sentTo)
-	})
+	return h.cfg.Suppressions.SuppressOnce(ctx, suppressions.Digest(key+id, reason), reason, key, sentTo)
 }
 
 // handleUnsubscribe suppresses a contact who has left all broadcasts at Resend.

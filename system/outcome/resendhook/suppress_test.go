@@ -19,7 +19,7 @@ type suppressed struct {
 	err error
 }
 
-func (s *suppressed) SuppressRecipient(_ context.Context, reason delivery.SuppressionReason, key, sentTo string) error {
+func (s *suppressed) SuppressOnce(_ context.Context, _ []byte, reason delivery.SuppressionReason, key, sentTo string) error {
 	s.got = string(reason) + " " + key + " " + sentTo
 	return s.err
 }

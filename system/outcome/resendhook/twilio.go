@@ -13,19 +13,12 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"uuid"
 
 	"mailproof/system/contract"
 	"mailproof/system/delivery"
 	"mailproof/system/platform/logging"
 	"mailproof/system/platform/retry"
 )
-
-// TwilioStore is what the status callbacks need of the row store.
-type TwilioStore interface {
-	Store
-	Accepted(ctx context.Context, id uuid.UUID, token int64, providerID string) (delivery.Outcome, error)
-}
 
 // Twilio answers Twilio's status callbacks. Their signed URL names the row, so each proves that Twilio has accepted
 // that SMS. Twilio repeats a callback only for some seconds. So it counts as a late answer to the request, whatever
@@ -36,7 +29,7 @@ type Twilio struct {
 	AuthToken string
 	URL       string // at which Twilio reaches the handler, without a query
 	KeyOf     func(query url.Values) (key string, ok bool)
-	Store     TwilioStore
+	Store     Store
 	Reports   ReportStore
 	Count     Counter
 	Log       *slog.Logger
@@ -95,8 +88,7 @@ func (t Twilio) record(ctx context.Context, key string, report Report, form url.
 	}
 	res := Known
 	if row.Status != delivery.Sent {
-		const noClaim = 0 // the token of no worker
-		out, err := t.Store.Accepted(ctx, row.ID, noClaim, report.ProviderID)
+		out, err := t.Store.AcceptedLate(ctx, row.ID, report.ProviderID)
 		if err != nil {
 			return Failing, err
 		}

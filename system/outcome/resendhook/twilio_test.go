@@ -25,7 +25,7 @@ import (
 // oneSMS is a store with the row "k", and the statement accepted_late.
 type oneSMS struct{ *rows }
 
-func (s oneSMS) Accepted(_ context.Context, _ uuid.UUID, _ int64, sid string) (delivery.Outcome, error) {
+func (s oneSMS) AcceptedLate(_ context.Context, _ uuid.UUID, sid string) (delivery.Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	row := s.all["k"]

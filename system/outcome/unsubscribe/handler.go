@@ -61,7 +61,9 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	genuine, err := h.isGenuine(ctx, key, signature)
 	if err == nil && genuine && r.Method == http.MethodPost {
-		err = h.withPlace(ctx, func() error { return h.Store.SuppressRecipient(ctx, delivery.ReasonUnsubscribed, key, "") })
+		err = h.withPlace(ctx, func() error {
+			return h.Store.Suppressions().SuppressRecipient(ctx, delivery.ReasonUnsubscribed, key, "")
+		})
 	}
 	switch log := h.Log.With(logging.DedupeKey, key); {
 	case err != nil:

@@ -78,7 +78,7 @@ func (b bench) post(query string) int { return b.ask(http.MethodPost, query, "",
 
 func (b bench) isSuppressed(to string) bool {
 	b.t.Helper()
-	s, err := b.Store.SuppressionOf(b.t.Context(), to)
+	s, err := b.Store.Suppressions().SuppressionOf(b.t.Context(), to)
 	require.NoError(b.t, err)
 	return s != nil
 }

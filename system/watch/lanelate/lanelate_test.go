@@ -65,7 +65,7 @@ func (s shop) exec(sql string, args ...any) {
 // add stores a message that was requested an hour ago.
 func (s shop) add(key string, t contract.MailType) uuid.UUID {
 	s.t.Helper()
-	made, err := s.store.Insert(s.t.Context(), []delivery.NewRow{{
+	made, err := s.store.Intake().Insert(s.t.Context(), []delivery.NewRow{{
 		DedupeKey: key, BookingID: key, EventID: key, Type: t, Channel: t.Channel(), Recipient: "a@example.test", Generation: 1,
 	}})
 	require.NoError(s.t, err)
@@ -81,7 +81,7 @@ func (s shop) pass(d time.Duration) {
 // claim returns the token.
 func (s shop) claim(id uuid.UUID) (token int64) {
 	s.t.Helper()
-	_, err := s.store.Claim(s.t.Context(), id, uuid.New())
+	_, err := s.store.Attempts().Claim(s.t.Context(), id, uuid.New())
 	require.NoError(s.t, err)
 	require.NoError(s.t, s.db.QueryRow(s.t.Context(), `SELECT token FROM notifications WHERE id = $1 AND status = 'SENDING'`, id).Scan(&token))
 	return token
@@ -161,21 +161,21 @@ func TestOnlyTheDelayAfterAClearFailureIsLeftOut(t *testing.T) {
 	s, ctx := newShop(t), t.Context()
 	id := s.add("b1", ticket)
 
-	s.applied(s.store.Transient(ctx, id, s.claim(id), delivery.Refusal{Err: "452 mailbox full"}))
+	s.applied(s.store.Attempts().Transient(ctx, id, s.claim(id), delivery.Refusal{Err: "452 mailbox full"}))
 	require.Zero(t, s.wait(ticket), "during the retry delay")
 	s.pass(retryDelay + step)
 	require.Equal(t, 7*step, s.wait(ticket), "the retry is overdue")
 
-	s.applied(s.store.Transient(ctx, id, s.claim(id), delivery.Refusal{Err: "454 throttled", Free: true}))
+	s.applied(s.store.Attempts().Transient(ctx, id, s.claim(id), delivery.Refusal{Err: "454 throttled", Free: true}))
 	require.Equal(t, 7*step, s.wait(ticket), "a throttle after a clear failure")
 	s.pass(retryDelay)
 	require.Equal(t, 9*step, s.wait(ticket), "the throttle's delay counts")
 
-	s.applied(s.store.Ambiguous(ctx, id, s.claim(id), "no reply"))
+	s.applied(s.store.Attempts().Ambiguous(ctx, id, s.claim(id), "no reply"))
 	require.Equal(t, 9*step, s.wait(ticket), "it waits for evidence")
 	s.pass(retryDelay)
 
-	s.applied(s.store.Transient(ctx, id, s.claim(id), delivery.Refusal{Err: "452 mailbox full"}))
+	s.applied(s.store.Attempts().Transient(ctx, id, s.claim(id), delivery.Refusal{Err: "452 mailbox full"}))
 	require.Zero(t, s.wait(ticket), "a clear failure after an unknown outcome")
 	s.pass(retryDelay)
 	s.claim(id)
@@ -187,18 +187,18 @@ func TestAReplayRestartsTheWait(t *testing.T) {
 	const ticket = contract.TicketConfirmation
 	s, ctx := newShop(t), t.Context()
 	id := s.add("b1", ticket)
-	s.applied(s.store.Permanent(ctx, id, s.claim(id), delivery.Refusal{Err: "554 rejected"}))
+	s.applied(s.store.Attempts().Permanent(ctx, id, s.claim(id), delivery.Refusal{Err: "554 rejected"}))
 	s.pass(72 * time.Hour)
 
-	s.applied(s.store.Replay(ctx, id, 3))
+	s.applied(s.store.Resends().Replay(ctx, id, 3))
 	require.Zero(t, s.wait(ticket))
 	s.pass(step)
 	require.Equal(t, step, s.wait(ticket))
-	s.applied(s.store.Transient(ctx, id, s.claim(id), delivery.Refusal{Err: "454 throttled", Free: true}))
+	s.applied(s.store.Attempts().Transient(ctx, id, s.claim(id), delivery.Refusal{Err: "454 throttled", Free: true}))
 	require.Equal(t, step, s.wait(ticket), "an attempt does not bring the earlier wait back")
 
 	s.exec(`UPDATE notifications SET status = 'UNKNOWN', unsettled = 1, next_attempt_at = NULL`)
-	s.applied(s.store.ProvenAbsent(ctx, id, 2))
+	s.applied(s.store.Outcomes().ProvenAbsent(ctx, id, 2))
 	require.Zero(t, s.wait(ticket), "a proof that it was not sent is like a replay")
 }
 

@@ -69,7 +69,7 @@ func newShop(t *testing.T, db *pgxpool.Pool) *shop {
 
 func (s *shop) restart() {
 	s.watch = &Watch{DB: s.db, SharedWithMarketing: true}
-	s.alerts = alerts.New(s.watch.Filter(s.store), slog.New(slog.DiscardHandler), metrics.New(), "")
+	s.alerts = alerts.New(s.watch.Filter(s.store.Incidents()), slog.New(slog.DiscardHandler), metrics.New(), "")
 }
 
 func (s *shop) exec(sql string, args ...any) {
@@ -112,7 +112,7 @@ func (s *shop) look() {
 func (s *shop) email(name string) uuid.UUID {
 	s.t.Helper()
 	key := uuid.New().String()
-	rows, err := s.store.Insert(s.t.Context(), []delivery.NewRow{{
+	rows, err := s.store.Intake().Insert(s.t.Context(), []delivery.NewRow{{
 		DedupeKey: key, EventID: key, Type: s.kind, Channel: s.kind.Channel(), Recipient: name + "@example.test", Generation: 1,
 	}})
 	require.NoError(s.t, err)
@@ -121,7 +121,7 @@ func (s *shop) email(name string) uuid.UUID {
 
 func (s *shop) claim(id uuid.UUID) (token int64) {
 	s.t.Helper()
-	claim, err := s.store.Claim(s.t.Context(), id, uuid.New())
+	claim, err := s.store.Attempts().Claim(s.t.Context(), id, uuid.New())
 	require.NoError(s.t, err)
 	require.NotNil(s.t, claim.Row)
 	return claim.Row.Token
@@ -134,11 +134,11 @@ func (s *shop) attempt(id uuid.UUID, reply string) {
 	var err error
 	switch {
 	case reply == "":
-		_, err = s.store.Accepted(ctx, id, token, "id")
+		_, err = s.store.Attempts().Accepted(ctx, id, token, "id")
 	case strings.HasPrefix(reply, "permanent at "):
-		_, err = s.store.Permanent(ctx, id, token, delivery.Refusal{Err: reply})
+		_, err = s.store.Attempts().Permanent(ctx, id, token, delivery.Refusal{Err: reply})
 	default:
-		_, err = s.store.Transient(ctx, id, token, delivery.Refusal{Err: reply, Free: reply == refused})
+		_, err = s.store.Attempts().Transient(ctx, id, token, delivery.Refusal{Err: reply, Free: reply == refused})
 	}
 	require.NoError(s.t, err)
 }

@@ -107,7 +107,7 @@ func (w Watch) raiseUnknown(ctx context.Context) error {
 		if len(ids) == 0 {
 			return nil
 		}
-		emails, err := w.Store.ByIDs(ctx, ids)
+		emails, err := w.Store.Rows().ByIDs(ctx, ids)
 		if err != nil {
 			return err
 		}

@@ -54,7 +54,7 @@ func newShop(t *testing.T) *shop {
 	t.Cleanup(pool.Close)
 	s := &shop{t: t, registry: prometheus.NewRegistry()}
 	store := delivery.New(pool, delivery.Config{Lease: time.Hour, MaxAttempts: 3, RetryDelays: []time.Duration{time.Hour}})
-	raiser := alerts.New(store, slog.New(slog.DiscardHandler), metrics.New(), "")
+	raiser := alerts.New(store.Incidents(), slog.New(slog.DiscardHandler), metrics.New(), "")
 	s.Watch = Watch{DB: pool, Store: store, Raise: raiser.Raise, Gauges: NewGauges(s.registry), Timeout: time.Hour}
 	s.exec(`CREATE TABLE test_clock AS SELECT now() + interval '1 day' AS at;
 		CREATE FUNCTION statement_timestamp() RETURNS timestamptz LANGUAGE sql STABLE AS 'SELECT at FROM test_clock';
@@ -129,15 +129,15 @@ func (s *shop) gauges() string {
 func (s *shop) loseReply(key string, mailType contract.MailType, provider string) delivery.Row {
 	s.t.Helper()
 	ctx := s.t.Context()
-	made, err := s.Store.Insert(ctx, []delivery.NewRow{{
+	made, err := s.Store.Intake().Insert(ctx, []delivery.NewRow{{
 		DedupeKey: key, EventID: key, Type: mailType, Channel: mailType.Channel(), Recipient: "ann@example.test", Generation: 1,
 	}})
 	require.NoError(s.t, err)
-	claim, err := s.Store.Claim(ctx, made[0].ID, uuid.New())
+	claim, err := s.Store.Attempts().Claim(ctx, made[0].ID, uuid.New())
 	require.NoError(s.t, err)
-	_, err = s.Store.FailOver(ctx, claim.Row.ID, claim.Row.Token, provider, "")
+	_, err = s.Store.Attempts().FailOver(ctx, claim.Row.ID, claim.Row.Token, provider, "")
 	require.NoError(s.t, err)
-	out, err := s.Store.Ambiguous(ctx, claim.Row.ID, claim.Row.Token, "no reply")
+	out, err := s.Store.Attempts().Ambiguous(ctx, claim.Row.ID, claim.Row.Token, "no reply")
 	require.NoError(s.t, err)
 	require.Equal(s.t, delivery.Unknown, out.Row.Status)
 	return out.Row
@@ -254,7 +254,7 @@ func TestUnknownAlertWaitsOnlyForWhatTheReaderCanDecide(t *testing.T) {
 	s.raise(s.loseReply("sms", contract.TextMessage, ""))
 	require.Equal(t, []string{"backup", "sms"}, s.alertedEmails())
 
-	_, err := s.Store.Found(t.Context(), decided.ID, "found")
+	_, err := s.Store.Outcomes().Found(t.Context(), decided.ID, "found")
 	require.NoError(t, err)
 	s.raise(decided) // a slow worker
 	s.run(100*time.Second, healthy)

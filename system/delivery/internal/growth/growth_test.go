@@ -179,7 +179,7 @@ func arrivals(ctx context.Context, store *delivery.Store, rate int) error {
 				Payload: []byte(`{"bookingId": "b", "event": "Final", "seats": ["A-1", "A-2"]}`),
 			}
 		}
-		made, err := store.Insert(ctx, rows)
+		made, err := store.Intake().Insert(ctx, rows)
 		if err != nil {
 			return ended(ctx, err)
 		}
@@ -187,7 +187,7 @@ func arrivals(ctx context.Context, store *delivery.Store, rate int) error {
 		for i, m := range made {
 			ids[i] = m.ID
 		}
-		if err := store.MarkPublished(ctx, ids); err != nil {
+		if err := store.Intake().MarkPublished(ctx, ids); err != nil {
 			return ended(ctx, err)
 		}
 		for i, id := range ids {
@@ -210,39 +210,39 @@ func arrivals(ctx context.Context, store *delivery.Store, rate int) error {
 // live is the life of the nth email.
 func live(ctx context.Context, s *delivery.Store, id uuid.UUID, row delivery.NewRow, nth int) error {
 	if nth%50 == 0 {
-		_, err := s.Cancel(ctx, delivery.CancelRequest{BookingID: row.BookingID, DedupeKey: row.DedupeKey, Generation: 1})
+		_, err := s.Intake().Cancel(ctx, delivery.CancelRequest{BookingID: row.BookingID, DedupeKey: row.DedupeKey, Generation: 1})
 		return err
 	}
-	c, err := s.Claim(ctx, id, uuid.New())
+	c, err := s.Attempts().Claim(ctx, id, uuid.New())
 	if err != nil || c.Row == nil {
 		return err
 	}
-	if _, err := s.StoreRendered(ctx, id, c.Row.Token, make([]byte, 640)); err != nil {
+	if _, err := s.Attempts().StoreRendered(ctx, id, c.Row.Token, make([]byte, 640)); err != nil {
 		return err
 	}
 	if nth%200 == 1 {
-		_, err := s.Permanent(ctx, id, c.Row.Token, delivery.Refusal{Err: "550 5.1.1 no such user"})
+		_, err := s.Attempts().Permanent(ctx, id, c.Row.Token, delivery.Refusal{Err: "550 5.1.1 no such user"})
 		return err
 	}
 	if nth%10 == 2 {
 		soon := time.Millisecond
-		if _, err := s.Transient(ctx, id, c.Row.Token, delivery.Refusal{Err: "451", RetryAfter: soon}); err != nil {
+		if _, err := s.Attempts().Transient(ctx, id, c.Row.Token, delivery.Refusal{Err: "451", RetryAfter: soon}); err != nil {
 			return err
 		}
 		for c.Row = nil; c.Row == nil; {
 			time.Sleep(max(c.Wait, soon)) // it is due by the clock
-			if c, err = s.Claim(ctx, id, uuid.New()); err != nil {
+			if c, err = s.Attempts().Claim(ctx, id, uuid.New()); err != nil {
 				return err
 			}
 		}
 	}
-	_, err = s.Accepted(ctx, id, c.Row.Token, "provider-id")
+	_, err = s.Attempts().Accepted(ctx, id, c.Row.Token, "provider-id")
 	return err
 }
 
 func retention(ctx context.Context, s *delivery.Store, keep time.Duration) error {
 	for {
-		n, err := s.DeleteFinished(ctx, keep, 500)
+		n, err := s.Sweeps().DeleteFinished(ctx, keep, 500)
 		if err != nil {
 			return ended(ctx, err)
 		}

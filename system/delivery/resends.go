@@ -6,107 +6,22 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 	"uuid"
 
 	"github.com/jackc/pgx/v5"
-
-	"mailproof/system/delivery/sendagain"
 )
 
-// DeadFilter chooses DEAD rows; a zero field chooses all.
-type DeadFilter struct {
-	Type      string // the email type
-	Reason    string // part of the last error, whatever its case
-	BookingID string
-	DedupeKey string
-	// OlderThan: dead for at least so long, by the database's clock.
-	OlderThan time.Duration
-	// Until selects rows that were DEAD at this time. A replay sets its start time, so it never
-	// replays an email twice.
-	Until time.Time
+// Resends gives an email that has ended another try: a replay of its row, or a copy in a new one.
+type Resends struct {
+	table
+	maxAttempts int
 }
-
-// A generic plan cannot use the index of an optional condition, so a key and a booking have statements of their own.
-const (
-	sqlListDeadWhere = `-- list_dead_where
-` + filteredDead + oldestDeaths
-
-	sqlListDeadOfKey = `-- list_dead_of_key
-` + filteredDead + ` AND n.dedupe_key = $7` + oldestDeaths
-
-	sqlListDeadOfBooking = `-- list_dead_of_booking
-` + filteredDead + ` AND n.booking_id = $6 AND n.booking_id <> ''` + oldestDeaths
-)
-
-const filteredDead = `SELECT ` + columns + ` FROM notifications n
-WHERE n.status = 'DEAD' AND (n.changed_at, n.id) > ($1, $2)
-  AND ($4 = '' OR n.type = $4)
-  AND ($5 = '' OR position(lower($5) IN lower(coalesce(n.last_error, ''))) > 0)
-  AND ($6 = '' OR n.booking_id = $6)
-  AND ($7 = '' OR n.dedupe_key = $7)
-  AND n.changed_at <= ` + clock + ` - $8::interval
-  AND n.changed_at <= coalesce($9::timestamptz, 'infinity')`
-
-const oldestDeaths = `
-ORDER BY n.changed_at, n.id
-LIMIT $3`
-
-const sqlListByID = `-- list_by_id
-SELECT ` + columns + ` FROM notifications n WHERE n.id = ANY($1::uuid[])`
 
 // sqlForgetMail applies only to an email without a copy and without an unresolved attempt.
 const sqlForgetMail = `-- forget_mail
 DELETE FROM notification_mails m USING notifications n
 WHERE m.notification_id = $1 AND n.id = $1 AND n.status = 'PENDING' AND n.unsettled = 0`
-
-const sqlNow = `-- now
-SELECT ` + clock
-
-// DeadWhere lists the DEAD rows that the filter chooses, oldest death first.
-func (s *Store) DeadWhere(ctx context.Context, f DeadFilter, after After, limit int) ([]Row, error) {
-	var until *time.Time
-	if !f.Until.IsZero() {
-		until = &f.Until
-	}
-	sql := sqlListDeadWhere
-	switch {
-	case f.DedupeKey != "":
-		sql = sqlListDeadOfKey
-	case f.BookingID != "":
-		sql = sqlListDeadOfBooking
-	}
-	rows, err := s.rows(ctx, sql, after.ChangedAt, after.ID, limit,
-		f.Type, f.Reason, f.BookingID, f.DedupeKey, f.OlderThan, until)
-	if err != nil {
-		return nil, fmt.Errorf("list dead rows: %w", err)
-	}
-	return rows, nil
-}
-
-// ByIDs reads those of the rows that exist, in no order.
-func (s *Store) ByIDs(ctx context.Context, ids []uuid.UUID) ([]Row, error) {
-	rows, err := s.rows(ctx, sqlListByID, ids)
-	if err != nil {
-		return nil, fmt.Errorf("read %d rows: %w", len(ids), err)
-	}
-	return rows, nil
-}
-
-// Now reads the database's clock, the only one that counts.
-func (s *Store) Now(ctx context.Context) (time.Time, error) {
-	res, err := s.db.Query(ctx, sqlNow)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("read the clock: %w", err)
-	}
-	now, err := pgx.CollectExactlyOneRow(res, pgx.RowTo[time.Time])
-	if err != nil {
-		return time.Time{}, fmt.Errorf("read the clock: %w", err)
-	}
-	return now, nil
-}
 
 const resendMark = ":resend:"
 
@@ -189,7 +104,7 @@ RETURNING ` + columns
 //
 // It must run in a transaction ([Store.On]): the lock on the first email's row has to be held until
 // the new row is committed. A later cancellation of the booking also cancels the new email.
-func (s *Store) SendAgain(ctx context.Context, key string) (Row, error) {
+func (s Resends) SendAgain(ctx context.Context, key string) (Row, error) {
 	return s.SendCopy(ctx, key, Copy{})
 }
 
@@ -201,21 +116,9 @@ func (r Row) HasResendNote() bool {
 	return strings.Contains(r.DedupeKey, resendMark) && json.Unmarshal(r.Payload, &payload) == nil && payload.Note
 }
 
-// Sendings lists the email of a key together with the others of its intent: the first one and those
-// that were sent again, the oldest first.
-func (s *Store) Sendings(ctx context.Context, key string) ([]Row, error) {
-	first, _, _ := strings.Cut(key, resendMark)
-	rows, err := s.rows(ctx, sqlInsertLook, sendagain.Keys(first), []string{})
-	if err != nil {
-		return nil, fmt.Errorf("sendings of %s: %w", key, err)
-	}
-	slices.SortFunc(rows, func(a, b Row) int { return a.CreatedAt.Compare(b.CreatedAt) })
-	return rows, nil
-}
-
 // lockFirstSending orders a send-again and a cancellation, which locks a request's key or a ticket's row.
 // Either the send-again sees the cancellation, or the cancellation sees the new row.
-func (s *Store) lockFirstSending(ctx context.Context, key string) ([]Row, error) {
+func (s Resends) lockFirstSending(ctx context.Context, key string) ([]Row, error) {
 	if _, err := s.db.Exec(ctx, sqlSendAgainKey, key); err != nil {
 		return nil, err
 	}
@@ -231,8 +134,8 @@ type Copy struct {
 	Note bool
 }
 
-// SendCopy is [Store.SendAgain] with changes.
-func (s *Store) SendCopy(ctx context.Context, key string, c Copy) (Row, error) {
+// SendCopy is [Resends.SendAgain] with changes.
+func (s Resends) SendCopy(ctx context.Context, key string, c Copy) (Row, error) {
 	fail := func(err error) (Row, error) { return Row{}, fmt.Errorf("send %s again: %w", key, err) }
 	if _, ok := s.db.(pgx.Tx); !ok {
 		return fail(errors.New("not in a transaction"))
@@ -253,7 +156,7 @@ func (s *Store) SendCopy(ctx context.Context, key string, c Copy) (Row, error) {
 			return fail(err)
 		}
 	}
-	made, err := s.rows(ctx, sqlSendAgain, key, uuid.NewV7(), s.cfg.MaxAttempts, c.Note, source.DedupeKey, cmp.Or(c.To, source.Recipient))
+	made, err := s.rows(ctx, sqlSendAgain, key, uuid.NewV7(), s.maxAttempts, c.Note, source.DedupeKey, cmp.Or(c.To, source.Recipient))
 	if err != nil {
 		return fail(err)
 	}
@@ -264,7 +167,7 @@ func (s *Store) SendCopy(ctx context.Context, key string, c Copy) (Row, error) {
 }
 
 // lockSource locks the first sending, and the one that the copy is made of. It returns the latter.
-func (s *Store) lockSource(ctx context.Context, key string, c Copy) (Row, error) {
+func (s Resends) lockSource(ctx context.Context, key string, c Copy) (Row, error) {
 	found, err := s.lockFirstSending(ctx, key)
 	if err != nil {
 		return Row{}, err
@@ -272,7 +175,7 @@ func (s *Store) lockSource(ctx context.Context, key string, c Copy) (Row, error)
 	if len(found) == 0 {
 		return Row{}, ErrNoRow
 	}
-	sendings, err := s.Sendings(ctx, key)
+	sendings, err := Rows{table: s.table}.Sendings(ctx, key)
 	if err != nil {
 		return Row{}, err
 	}
@@ -290,7 +193,7 @@ func (s *Store) lockSource(ctx context.Context, key string, c Copy) (Row, error)
 }
 
 // whyNoCopy returns the reason for a refusal, or "".
-func (s *Store) whyNoCopy(ctx context.Context, key string, source Row, c Copy) (string, error) {
+func (s Resends) whyNoCopy(ctx context.Context, key string, source Row, c Copy) (string, error) {
 	reason, err := scalar[string](ctx, s.db, sqlSendAgainCheck, key, source.DedupeKey, c.To != "")
 	switch {
 	case err != nil || reason != "":
@@ -306,4 +209,30 @@ func (s *Store) whyNoCopy(ctx context.Context, key string, source Row, c Copy) (
 		return "its data was erased", nil
 	}
 	return "", err
+}
+
+// Replay gives a DEAD row extra more attempts (at least one). It is refused, with
+// Applied false, for any other state and for a cancelled email: an email that was
+// sent is never sent again by it (AC7).
+func (s Resends) Replay(ctx context.Context, id uuid.UUID, extra int) (Outcome, error) {
+	if extra < 1 {
+		return Outcome{}, fmt.Errorf("replay %s: %d more attempts is below 1", id, extra)
+	}
+	out, found, err := s.transition(ctx, sqlReplay, id, extra)
+	return s.orRefused(ctx, "replay", id, out, found, err)
+}
+
+// ForgetMail deletes the stored bytes of an email that was just replayed, so that its next attempt
+// renders it again. Use it if the mail server rejected the content. It must run in the transaction
+// of the replay ([Store.On]). A dead email has no unresolved attempt, so nobody has a copy of the
+// old bytes; other emails keep theirs. The Message-ID stays the same, because it derives from the
+// key.
+func (s Resends) ForgetMail(ctx context.Context, id uuid.UUID) error {
+	if _, ok := s.db.(pgx.Tx); !ok {
+		return fmt.Errorf("forget the email of %s: not in a transaction", id)
+	}
+	if _, err := s.db.Exec(ctx, sqlForgetMail, id); err != nil {
+		return fmt.Errorf("forget the email of %s: %w", id, err)
+	}
+	return nil
 }
