@@ -164,7 +164,6 @@ var requirementIDs = map[string]string{
 	"t6.1": "duplicate-events", "t6.2": "kill-mid-send", "t6.3": "smtp-rejects-all", "t6.4": "permanent-errors",
 	"t6.5": "queue-leader-lost", "t6.6": "marketing-flood", "t6.7": "lost-reply", "t6.8": "dlq-replay",
 	"case-2": "broker-outage", "case-3": "offset-reset",
-	"part-commit-lost": "lost-commit-reply", "part-shutdown": "shutdown", "part-late-start": "late-dependencies", "crash-short": "crash-sample",
 }
 
 func withoutAliases(names []string) []string {

@@ -13,7 +13,6 @@ groups:
   - name: mailproof
     rules:
       - alert: LaneLate
-        # It also covers what the three rules on notifyd_oldest_due_seconds and UrgentEmailWaits report.
         expr: >-
           max by (lane) (notifyd_longest_wait_seconds{lane=~"urgent|urgent-sms"}) >= 60
           or max by (lane) (notifyd_longest_wait_seconds{lane="ticket"}) >= 120
@@ -28,26 +27,6 @@ groups:
         annotations:
           summary: "A check about {{ $labels.subject }} has failed for a minute, even if /readyz answers 200. The support page names the instance and the cause."
           runbook: docs/runbooks/README.md#servicenotready
-      - alert: TicketEmailsStuck
-        expr: max(notifyd_oldest_due_seconds{lane="ticket"}) > 300
-        for: 1m
-        labels: {severity: page}
-        annotations:
-          summary: "A ticket email has been due for {{ $value }} s, and no worker sends it."
-          runbook: docs/runbooks/README.md#ticketemailsstuck
-      - alert: UrgentMessagesStuck
-        expr: max by (lane) (notifyd_oldest_due_seconds{lane=~"urgent|urgent-sms"}) > 60
-        labels: {severity: page}
-        annotations:
-          summary: "A message in lane {{ $labels.lane }} has been due for {{ $value }} s, and no worker sends it."
-          runbook: docs/runbooks/README.md#urgentmessagesstuck
-      - alert: MessagesStuck
-        expr: max by (lane) (notifyd_oldest_due_seconds{lane=~"transactional|sms"}) > 300
-        for: 1m
-        labels: {severity: page}
-        annotations:
-          summary: "A message in lane {{ $labels.lane }} has been due for {{ $value }} s, and no worker sends it."
-          runbook: docs/runbooks/README.md#messagesstuck
       - alert: OutboxIsBehind
         expr: max(outbox_oldest_unpublished_seconds) > 60 or max(notifyd_outbox_oldest_unpublished_seconds) > 60
         for: 1m
@@ -169,18 +148,6 @@ groups:
         annotations:
           summary: "A provider's rate limit or daily quota slows sending down. The table alerts has its reply."
           runbook: docs/runbooks/README.md#providerlimit
-      - alert: UrgentEmailWaits
-        expr: |-
-          sum(
-            (notifyd_alerts_total{kind="urgent-waiting"} > 0 unless notifyd_alerts_total{kind="urgent-waiting"} offset 15m
-              unless on (job, instance) time() - process_start_time_seconds > 900)
-            or (notifyd_alerts_total{kind="urgent-waiting"} > 0 and on (job, instance) changes(process_start_time_seconds[15m]) > 0)
-            or increase(notifyd_alerts_total{kind="urgent-waiting"}[15m])
-          ) > 0
-        labels: {severity: page}
-        annotations:
-          summary: "An urgent email has waited for a minute, for a provider or for its reply."
-          runbook: docs/runbooks/README.md#urgentemailwaits
       - alert: InstanceCutOff
         expr: |-
           sum by (instance) (
