@@ -1,8 +1,9 @@
 package jsonc
 
 import (
-	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"reflect"
@@ -11,8 +12,8 @@ import (
 
 // Mismatch is a value whose JSON type does not fit its field.
 type Mismatch struct {
-	// Field has the names that lead to the value, without the indexes of lists, such as "tags.name". It is empty for
-	// the whole text.
+	// Field has the names that lead to the value, such as "tags.name". It leaves out the indexes of lists, and so any
+	// name that has only digits. It is empty for the whole text.
 	Field string
 	// Found describes the value, such as "string" or "number 1.5".
 	Found string
@@ -21,64 +22,26 @@ type Mismatch struct {
 // FindMismatch returns the value for which [json.Unmarshal] of text into a t has failed with err, or false if err has
 // another cause.
 //
-// The error's own path has indexes, and begins at the innermost type with an UnmarshalJSON method. So each member is
-// decoded alone, and the search descends into the first that fails.
+// The error's own path begins at the innermost type with an UnmarshalJSON method. The error of [jsonv2] for the same
+// text has the path up to that type.
 func FindMismatch(err error, text []byte, t reflect.Type) (Mismatch, bool) {
-	wrong := typeError(err)
-	if wrong == nil {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok || wrong.Err != nil { // a type error can have another cause, such as bad base64
 		return Mismatch{}, false
 	}
-	names := position{root: t}.descend(text)
+	err = jsonv2.Unmarshal(text, reflect.New(t).Interface(), json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+	var path jsontext.Pointer
+	if outer, ok := errors.AsType[*jsonv2.SemanticError](err); ok {
+		path = outer.JSONPointer
+	}
+	if inner, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && inner.Field != "" {
+		path += jsontext.Pointer("/" + strings.ReplaceAll(inner.Field, ".", "/"))
+	}
+	var names []string
+	for name := range path.Tokens() {
+		if isIndex := name != "" && strings.Trim(name, "0123456789") == ""; !isIndex {
+			names = append(names, fmt.Sprintf("%.100s", name))
+		}
+	}
 	return Mismatch{Field: strings.Join(names, "."), Found: wrong.Value}, true
-}
-
-// typeError leaves out what encoding/json reports as a type error with another cause, such as bad base64.
-func typeError(err error) *json.UnmarshalTypeError {
-	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	if !ok || errors.Unwrap(wrong) != nil {
-		return nil
-	}
-	return wrong
-}
-
-// position is a place in a document: the text around a value, without the value's siblings.
-type position struct {
-	root          reflect.Type
-	before, after string
-}
-
-func (p position) refuses(value string) bool {
-	return typeError(json.Unmarshal([]byte(p.before+value+p.after), reflect.New(p.root).Interface())) != nil
-}
-
-// maxProbes bounds the work for one object or list. After so many members, the search names the whole of it.
-const maxProbes = 10_000
-
-// descend returns the names that lead from value, which is valid JSON, to its first part that is refused.
-func (p position) descend(value []byte) []string {
-	in := json.NewDecoder(bytes.NewReader(value))
-	first, _ := in.Token()
-	isObject := first == json.Delim('{') && !p.refuses("{}")
-	isList := first == json.Delim('[') && !p.refuses("[]")
-	if !isObject && !isList {
-		return nil
-	}
-	for probes := 0; probes < maxProbes && in.More(); probes++ {
-		var names []string
-		inner := position{p.root, p.before + "[", "]" + p.after}
-		if isObject {
-			token, _ := in.Token()
-			name, _ := token.(string)
-			name = fmt.Sprintf("%.100s", name) // no field has a longer one, and each probe repeats it
-			quoted, _ := json.Marshal(name)
-			names = []string{name}
-			inner = position{p.root, p.before + "{" + string(quoted) + ":", "}" + p.after}
-		}
-		var member json.RawMessage
-		_ = in.Decode(&member)
-		if inner.refuses(string(member)) {
-			return append(names, inner.descend(member)...)
-		}
-	}
-	return nil
 }

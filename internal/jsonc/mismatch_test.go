@@ -29,6 +29,8 @@ func TestAMismatchHasTheSamePathWithEachGo(t *testing.T) {
 		`{"tags":[{},7]}`:                      {"tags", "number"},
 		`{"tags":[{"name":"a"},{"name":[1]}]}`: {"tags.name", "array"},
 		`{"headers":{"A":"a","\"B":true}}`:     {`headers."B`, "bool"},
+		`{"headers":{"a/b~":1}}`:               {"headers.a/b~", "number"},
+		`{"count":1,"COUNT":"\ud800"}`:         {"COUNT", "string"},
 		`{"content":"%"}`:                      {},
 		`{"count":`:                            {},
 		`{}`:                                   {},
