@@ -39,24 +39,12 @@ func decodeShort(b []byte, v any) error {
 	if len(b) < maxElements { // too short to have more
 		return json.Unmarshal(b, v)
 	}
-	depth, commas, quoted := 0, 0, false
-	for i := 0; i < len(b); i++ { // b is valid JSON
-		switch c := b[i]; {
-		case quoted && c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '[' || c == '{':
-			depth++
-		case c == ']' || c == '}':
-			depth--
-		case c == ',' && depth == 1:
-			commas++
-		}
+	n := 0
+	for range jsonc.Root(b).Members() {
+		n++
 	}
-	if commas >= maxElements {
-		return must(422, "validation_error").saying("A list has %d elements, the limit is %d.", commas+1, maxElements).ofFake()
+	if n > maxElements {
+		return must(422, "validation_error").saying("A list has %d elements, the limit is %d.", n, maxElements).ofFake()
 	}
 	return json.Unmarshal(b, v)
 }

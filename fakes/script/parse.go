@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"reflect"
@@ -45,8 +46,7 @@ func ParseFile(data []byte) (File, error) {
 	if at, cause := syntaxMistake(f.text); cause != "" {
 		return File{}, f.errorAt(at, "%s", cause)
 	}
-	raw := bytes.TrimLeft(f.text, " \t\r\n")
-	if err := f.readAll(value{raw: raw, at: len(f.text) - len(raw)}); err != nil {
+	if err := f.readAll(jsonc.Root(f.text)); err != nil {
 		return File{}, err
 	}
 	return f, nil
@@ -71,29 +71,29 @@ func (f File) errorAt(offset int, format string, args ...any) error {
 	return fmt.Errorf("line %d: %w", lineAt(f.text, offset), fmt.Errorf(format, args...))
 }
 
-func (f *File) readAll(top value) error {
-	if top.is('[') {
+func (f *File) readAll(top jsonc.Value) error {
+	if top.Kind() == jsontext.KindBeginArray {
 		return f.readList(top)
 	}
-	members := top.members()
-	i := slices.IndexFunc(members, func(m value) bool { return strings.EqualFold(m.name, "rules") })
+	members := slices.Collect(top.Members())
+	i := slices.IndexFunc(members, func(m jsonc.Value) bool { return strings.EqualFold(m.Name, "rules") })
 	switch {
 	case i < 0:
 		return f.readRule(top)
 	case len(members) > 1:
 		other := members[max(0, 1-i)]
-		return f.errorAt(other.at, "%q cannot be combined with \"rules\"", other.name)
-	case members[0].is('n'):
+		return f.errorAt(other.Offset, "%q cannot be combined with \"rules\"", other.Name)
+	case members[0].Kind() == jsontext.KindNull:
 		return nil
-	case !members[0].is('['):
-		return f.errorAt(members[0].at, "\"rules\" must be a list in [ ], not %s", members[0])
+	case members[0].Kind() != jsontext.KindBeginArray:
+		return f.errorAt(members[0].Offset, "\"rules\" must be a list in [ ], not %s", excerpt(members[0]))
 	}
 	return f.readList(members[0])
 }
 
-func (f *File) readList(list value) error {
+func (f *File) readList(list jsonc.Value) error {
 	f.Rules = []Rule{}
-	for _, v := range list.members() {
+	for v := range list.Members() {
 		if err := f.readRule(v); err != nil {
 			return err
 		}
@@ -101,9 +101,9 @@ func (f *File) readList(list value) error {
 	return nil
 }
 
-func (f *File) readRule(v value) error {
+func (f *File) readRule(v jsonc.Value) error {
 	var r Rule
-	places := map[string]int{"": v.at}
+	places := map[string]int{"": v.Offset}
 	if err := f.readObject(v, "", reflect.ValueOf(&r).Elem(), places); err != nil {
 		return err
 	}
@@ -122,26 +122,26 @@ func tidy(r Rule) Rule {
 }
 
 // readObject fills a Rule (path ""), its Match or its Action.
-func (f *File) readObject(v value, path string, into reflect.Value, places map[string]int) error {
+func (f *File) readObject(v jsonc.Value, path string, into reflect.Value, places map[string]int) error {
 	what := "a rule"
 	if path != "" {
 		what = fmt.Sprintf("%q", path)
 	}
-	if !v.is('{') {
-		return f.errorAt(v.at, "%s must be an object in { }, not %s", what, v)
+	if v.Kind() != jsontext.KindBeginObject {
+		return f.errorAt(v.Offset, "%s must be an object in { }, not %s", what, excerpt(v))
 	}
 	names := fieldNames(into.Type())
-	for _, m := range v.members() {
-		name := strings.ToLower(m.name)
+	for m := range v.Members() {
+		name := strings.ToLower(m.Name)
 		i := slices.Index(names, name)
 		if i < 0 {
-			return f.errorAt(m.at, "unknown field %q in %s; %s", m.name, what, whereItBelongs(name, names))
+			return f.errorAt(m.Offset, "unknown field %q in %s; %s", m.Name, what, whereItBelongs(name, names))
 		}
 		name = strings.TrimPrefix(path+"."+name, ".")
 		if first, twice := places[name]; twice {
-			return f.errorAt(m.at, "%s appears twice in this rule, first on line %d", name, lineAt(f.text, first))
+			return f.errorAt(m.Offset, "%s appears twice in this rule, first on line %d", name, lineAt(f.text, first))
 		}
-		places[name] = m.at
+		places[name] = m.Offset
 		if err := f.readField(m, name, into.Field(i), places); err != nil {
 			return err
 		}
@@ -149,8 +149,8 @@ func (f *File) readObject(v value, path string, into reflect.Value, places map[s
 	return nil
 }
 
-func (f *File) readField(v value, path string, into reflect.Value, places map[string]int) error {
-	if v.is('n') {
+func (f *File) readField(v jsonc.Value, path string, into reflect.Value, places map[string]int) error {
+	if v.Kind() == jsontext.KindNull {
 		return nil
 	}
 	if path == "match" || path == "action" {
@@ -159,11 +159,11 @@ func (f *File) readField(v value, path string, into reflect.Value, places map[st
 	target := into.Addr().Interface()
 	var quoted string
 	switch {
-	case json.Unmarshal(bytes.TrimSuffix(v.raw, []byte(".0")), target) == nil: // also 451.0
-	case json.Unmarshal(v.raw, &quoted) == nil && quoted != "null" && json.Unmarshal([]byte(quoted), target) == nil: // "451"
-	case v.is('"') && json.Unmarshal(fmt.Appendf(nil, "[%s]", v.raw), target) == nil: // a list of one
+	case json.Unmarshal(bytes.TrimSuffix(v.Text, []byte(".0")), target) == nil: // also 451.0
+	case json.Unmarshal(v.Text, &quoted) == nil && quoted != "null" && json.Unmarshal([]byte(quoted), target) == nil: // "451"
+	case v.Kind() == jsontext.KindString && json.Unmarshal(fmt.Appendf(nil, "[%s]", v.Text), target) == nil: // a list of one
 	default:
-		return f.errorAt(v.at, "%s must be %s, not %s", path, wanted(target), v)
+		return f.errorAt(v.Offset, "%s must be %s, not %s", path, wanted(target), excerpt(v))
 	}
 	return nil
 }

@@ -2,37 +2,37 @@ package script
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"unicode/utf8"
+
+	"mailproof/internal/jsonc"
 )
 
 // syntaxMistake returns the offset and the cause of the first mistake; "" if the text is JSON.
 func syntaxMistake(text []byte) (int, string) {
-	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
-	if !ok {
+	err := json.Unmarshal(text, new(jsontext.Value), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	syntax, ok := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case !ok:
 		return invalidUTF8(text)
-	}
-	if strings.Contains(syntax.Error(), "unexpected end") {
+	case errors.Is(err, io.ErrUnexpectedEOF):
 		return len(bytes.TrimRight(text, " \t\r\n")), "the text ends too early: a closing } or ] is missing"
 	}
-	// The decoder stops after the whole character or escape of the mistake.
-	read := text[:syntax.Offset]
-	if strings.Contains(syntax.Error(), "escape") {
-		return bytes.LastIndexByte(read, '\\'), `a backslash inside quotes must be written \\`
-	}
-	_, size := utf8.DecodeLastRune(read)
-	at := len(read) - size
-	found, _ := utf8.DecodeRune(text[at:])
-	return at, causeOf(syntax.Error(), found)
+	found, _ := utf8.DecodeRune(text[syntax.ByteOffset:])
+	return int(syntax.ByteOffset), causeOf(syntax.Err.Error(), found)
 }
 
-// causeOf turns the complaint of encoding/json about a character into what the writer must change.
+// causeOf turns the complaint of jsontext about a character into what the writer must change.
 func causeOf(complaint string, found rune) string {
 	says := func(part string) bool { return strings.Contains(complaint, part) }
 	switch {
+	case says("escape"):
+		return `a backslash inside quotes must be written \\`
 	case found == 0:
 		return "this is not a text file: save it as UTF-8"
 	case says("exceeded max depth"):
@@ -45,9 +45,9 @@ func causeOf(complaint string, found rune) string {
 		return fmt.Sprintf(`JSON needs straight double quotes ("), not %c`, found)
 	case says("after top-level value"):
 		return "nothing may follow after top-level brackets; several rules go in one list, [{…}, {…}]"
-	case says("after object key:value pair"), says("after array element"):
+	case says("after object value"), says("after array element"):
 		return causeAfterValue(found)
-	case says("after object key"):
+	case says("after object name"):
 		return "a colon is missing after a name"
 	case strings.ContainsRune(",]}:", found):
 		return fmt.Sprintf("a name or a value is missing before %c", found)
@@ -83,35 +83,7 @@ func lineAt(text []byte, offset int) int {
 	return 1 + bytes.Count(before, []byte("\n")) + bytes.Count(before, []byte("\r")) - bytes.Count(text[:min(offset+1, len(text))], []byte("\r\n"))
 }
 
-// value is valid JSON, and its offset in the whole text.
-type value struct {
-	name string // in its object
-	raw  []byte
-	at   int
-}
-
-// is reports whether the value begins with c: '{', '[', '"', or 'n' for null.
-func (v value) is(c byte) bool { return v.raw[0] == c }
-
-// String is the beginning of the value, for a message.
-func (v value) String() string {
-	return fmt.Sprintf("%.40s", strings.Join(strings.Fields(string(v.raw[:min(len(v.raw), 400)])), " "))
-}
-
-// members returns the elements of a list or an object, in their order.
-func (v value) members() []value {
-	var all []value
-	dec := json.NewDecoder(bytes.NewReader(v.raw))
-	_, _ = dec.Token() // the value is valid, so the decoder does not fail
-	for (v.is('{') || v.is('[')) && dec.More() {
-		var m value
-		if v.is('{') {
-			name, _ := dec.Token()
-			m.name, _ = name.(string)
-		}
-		_ = dec.Decode((*json.RawMessage)(&m.raw))
-		m.at = v.at + int(dec.InputOffset()) - len(m.raw)
-		all = append(all, m)
-	}
-	return all
+// excerpt is the beginning of a value, for a message.
+func excerpt(v jsonc.Value) string {
+	return fmt.Sprintf("%.40s", strings.Join(strings.Fields(string(v.Text[:min(len(v.Text), 400)])), " "))
 }
