@@ -3,11 +3,14 @@ package contract
 import (
 	"bytes"
 	"cmp"
-	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
-	"io"
+	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -20,85 +23,107 @@ func DecodeRequest(body []byte) (Request, error) {
 	if !utf8.Valid(body) {
 		return r, errors.New("the request is not UTF-8")
 	}
-	err := eachMember(body, "the request", map[string]any{
-		"key": &r.Key, "to": &r.To, "template": &r.Template, "data": &r.Data, "channel": &r.Channel, "locale": &r.Locale,
-		"urgent": &r.Urgent, "send_after": &r.SendAfter, "expires_at": &r.ExpiresAt, "attachments": (*attachments)(&r.Attachments),
-		"booking_id": &r.BookingID, "generation": &r.Generation, "name": &r.Name, "reply_to": &r.ReplyTo, "reference": &r.Reference,
-	})
-	if err != nil {
-		return r, err
+	if jsontext.Value(body).Kind() != jsontext.KindBeginObject {
+		return r, errors.New("the request must be a JSON object")
+	}
+	if err := jsonv2.Unmarshal(body, &r, requestOptions); err != nil {
+		return r, requestError(body, err)
 	}
 	r.Channel = Channel(strings.ToUpper(string(r.Channel)))
 	return r, r.Validate()
 }
 
-type attachments []Attachment
+// requestOptions are strict about names. They read values like package json, which has read the requests of every
+// release: it accepts half of a surrogate pair, line breaks in base64, and a list of numbers in place of base64.
+var requestOptions = jsonv2.JoinOptions(
+	json.DefaultOptionsV1(),
+	json.ReportErrorsWithLegacySemantics(false),
+	jsonv2.MatchCaseInsensitiveNames(false),
+	jsonv2.RejectUnknownMembers(true),
+	jsontext.AllowDuplicateNames(false),
+	jsonv2.WithUnmarshalers(jsonv2.JoinUnmarshalers(jsonv2.UnmarshalFromFunc(decodeData), jsonv2.UnmarshalFromFunc(limitAttachments))),
+)
 
-func (list *attachments) UnmarshalJSON(raw []byte) error {
-	var items []json.RawMessage
-	if err := json.Unmarshal(raw, &items); err != nil {
+// decodeData allows a repeated name among the template's fields. The last one counts.
+func decodeData(in *jsontext.Decoder, data *Fields) error {
+	var raw jsontext.Value
+	if err := jsonv2.UnmarshalDecode(in, &raw, jsontext.AllowDuplicateNames(true)); err != nil {
 		return err
 	}
-	if len(items) > MaxAttachments {
-		return fmt.Errorf("%d files, the limit is %d", len(items), MaxAttachments)
-	}
-	for i, item := range items {
-		var a Attachment
-		fields := map[string]any{"filename": &a.Filename, "content_type": &a.ContentType, "content": &a.Content, "content_id": &a.ContentID}
-		if err := eachMember(item, "a file", fields); err != nil {
-			return fmt.Errorf("file %d: %w", i+1, err)
-		}
-		*list = append(*list, a)
-	}
-	return nil
+	return data.UnmarshalJSON(raw)
 }
 
-// eachMember decodes each member of one JSON object into its place. Every error names the member.
-func eachMember(raw []byte, what string, places map[string]any) error {
-	dec := json.NewDecoder(bytes.NewReader(raw))
-	if first, err := dec.Token(); err != nil || first != json.Delim('{') {
-		return fmt.Errorf("%s must be a JSON object", what)
+// limitAttachments stops a long list before it fills the memory.
+func limitAttachments(in *jsontext.Decoder, _ *Attachment) error {
+	if _, decoded := in.StackIndex(in.StackDepth()); decoded >= MaxAttachments {
+		return fmt.Errorf("too many files, the limit is %d", MaxAttachments)
 	}
-	seen := map[string]bool{}
-	for dec.More() {
-		token, err := dec.Token()
-		if err != nil {
-			return fmt.Errorf("%s is not JSON: %w", what, err)
-		}
-		name, _ := token.(string)
-		place, known := places[name]
+	return errors.ErrUnsupported // decode it as usual
+}
+
+// requestError names the field and the cause. The decoder's own text names types of this program.
+func requestError(body []byte, err error) error {
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		switch {
-		case !known:
-			return fmt.Errorf("unknown field %.100q", name)
-		case seen[name]:
-			return fmt.Errorf("field %q appears twice", name)
+		case errors.Is(err, jsontext.ErrDuplicateName):
+			return nameError("field %.100q appears twice", syntax.JSONPointer)
+		case json.Valid(body[:syntax.ByteOffset]):
+			return errors.New("the request has text after its closing brace")
 		}
-		seen[name] = true
-		if err := dec.Decode(place); err != nil {
-			return memberError(name, place, err)
-		}
+		return fmt.Errorf("the request is not JSON after %d bytes: %w", syntax.ByteOffset, syntax.Err)
 	}
-	if _, err := dec.Token(); err != nil {
-		return fmt.Errorf("%s is not JSON: its closing brace is missing", what)
+	wrong, ok := errors.AsType[*jsonv2.SemanticError](err)
+	if !ok {
+		return err
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%s has text after its closing brace", what)
+	field := fieldName(wrong.JSONPointer)
+	switch {
+	case errors.Is(err, jsonv2.ErrUnknownName):
+		return nameError("unknown field %.100q", wrong.JSONPointer)
+	case wrong.GoType == reflect.TypeFor[time.Time]():
+		return fmt.Errorf("%s must be a time with its zone, such as 2030-01-31T09:00:00Z", field)
+	case wrong.Err == nil:
+		return fmt.Errorf("%s must not be a JSON %s", field, typeName(wrong.JSONKind))
+	case wrong.JSONKind == jsontext.KindNumber: // a fraction, or out of range
+		return fmt.Errorf("%s must not be a JSON number %.100s", field, wrong.JSONValue)
 	}
-	return nil
+	return fmt.Errorf("%s: %w", field, wrong.Err)
 }
 
-func memberError(name string, place any, err error) error {
-	if _, isTime := place.(**time.Time); isTime {
-		return fmt.Errorf("%s must be a time with its zone, such as 2030-01-31T09:00:00Z", name)
+// nameError formats the last name of a path, after the object that has it.
+func nameError(format string, path jsontext.Pointer) error {
+	err := fmt.Errorf(format, path.LastToken())
+	if path.Parent() == "" {
+		return err
 	}
-	_, isBytes := place.(*[]byte)
-	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok && isBytes { // encoding/json wraps it in a type error
-		return fmt.Errorf("%s: %w", name, corrupt)
+	return fmt.Errorf("%s: %w", fieldName(path.Parent()), err)
+}
+
+// fieldName turns /attachments/0/content into "attachments: file 1: content". For any other path, it returns the
+// request's own field.
+func fieldName(path jsontext.Pointer) string {
+	names := slices.Collect(path.Tokens())
+	if len(names) == 0 {
+		return "the request"
 	}
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its text names types of this program
-		return fmt.Errorf("%s must not be a JSON %.100s", name, wrong.Value)
+	if len(names) == 1 || names[0] != "attachments" {
+		return names[0]
 	}
-	return fmt.Errorf("%s: %w", name, err)
+	index, _ := strconv.Atoi(names[1])
+	names[1] = "file " + strconv.Itoa(index+1)
+	return strings.Join(names[:min(len(names), 3)], ": ")
+}
+
+func typeName(kind jsontext.Kind) string {
+	switch kind {
+	case jsontext.KindTrue, jsontext.KindFalse:
+		return "bool"
+	case jsontext.KindBeginArray:
+		return "array"
+	case jsontext.KindBeginObject:
+		return "object"
+	}
+	return kind.String()
 }
 
 // The events of booking.events that any service may write.

@@ -38,6 +38,20 @@ func TestARefusedRequestNamesTheCause(t *testing.T) {
 		with(`"data":[1]`):      "data: the fields must be a JSON object",
 		with(`"generation":2`):  "needs a booking_id",
 
+		`null`:                                              "must be a JSON object",
+		`{"key" "a"}`:                                       "not JSON after 7 bytes",
+		with(`"Locale":"de"`):                               `unknown field "Locale"`,
+		with(`"\u0074o":"b@c.test"`):                        `"to" appears twice`,
+		with(`"data":{},"data":{}`):                         `"data" appears twice`,
+		with(`"locale":{"a":1,"a":2}`):                      `locale: field "a" appears twice`,
+		with(`"name":true`):                                 "name must not be a JSON bool",
+		with(`"generation":1.0`):                            "generation must not be a JSON number 1.0",
+		with(`"expires_at":1`):                              "expires_at must be a time",
+		with(`"attachments":[{},7]`):                        "attachments: file 2 must not be a JSON number",
+		with(`"attachments":[null]`):                        "content is empty",
+		with(`"attachments":[{"content":[256]}]`):           "attachments: file 1: content must not be a JSON number 256",
+		with(`"attachments":[{"content":"","content":""}]`): `attachments: file 1: field "content" appears twice`,
+
 		with(`"data":{"a":"\u0000"}`):                      "U+0000",
 		with(`"name":"a\u0000"`):                           "name holds the character U+0000",
 		with(`"reply_to":["a@b.test"]`):                    "reply_to must not be a JSON array",
@@ -50,7 +64,7 @@ func TestARefusedRequestNamesTheCause(t *testing.T) {
 		with(`"attachments":[{"filename":"a"}]`):           "content is empty",
 
 		with(`"send_after":"2030-01-31T09:00:00Z","expires_at":"2030-01-31T10:00:00+01:00"`):  "later than send_after",
-		with(`"attachments":[` + strings.Repeat(file(1)+",", MaxAttachments) + file(1) + `]`): "the limit is 10",
+		with(`"attachments":[` + strings.Repeat(file(1)+",", MaxAttachments) + file(1) + `]`): "file 11: too many files, the limit is 10",
 		with(`"attachments":[` + file(MaxAttachmentBytes) + "," + file(1) + `]`):              "the limit is 5242880",
 	} {
 		_, err := DecodeRequest([]byte(body))
@@ -60,6 +74,32 @@ func TestARefusedRequestNamesTheCause(t *testing.T) {
 	_, err := DecodeRequest([]byte(largest))
 	require.NoError(t, err)
 	require.Less(t, len(largest), MaxRequestBytes)
+}
+
+// Package json/v2 refuses most of these by default, and every release has accepted them.
+func TestALooseRequestMeansTheSameAsAPlainOne(t *testing.T) {
+	t.Parallel()
+	digest := func(more string) []byte {
+		r, err := DecodeRequest([]byte("{" + reset + "," + more + "}"))
+		require.NoError(t, err, more)
+		sum, _, err := r.Stored()
+		require.NoError(t, err, more)
+		return sum
+	}
+	for loose, plain := range map[string]string{
+		`"data":{"a":1,"a":{"b":2,"b":3}}`:       `"data":{"a":{"b":3}}`,
+		`"data":{"a":"\ud83d"}`:                  `"data":{"a":"\ufffd"}`,
+		`"data":{"a":1e400}`:                     `"data":{"a":"1e400"}`,
+		`"name":"Ann \ud83d"`:                    `"name":"Ann \ufffd"`,
+		`"\u006eame":"Ann"`:                      `"name":"Ann"`,
+		`"urgent":null,"generation":null`:        `"urgent":false`,
+		`"send_after":"2030-01-31T9:00:00,5Z"`:   `"send_after":"2030-01-31T09:00:00.5Z"`,
+		`"attachments":[{"content":"YW\r\nI="}]`: `"attachments":[{"content":"YWI="}]`,
+		`"attachments":[{"content":[97,98]}]`:    `"attachments":[{"content":"YWI="}]`,
+	} {
+		require.Equal(t, digest(plain), digest(loose), loose)
+	}
+	digest(`"attachments":[` + strings.Repeat(`{"content":"YQ=="},`, MaxAttachments-1) + `{"content":"YQ=="}]`)
 }
 
 func TestDigest(t *testing.T) {
