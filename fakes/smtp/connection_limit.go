@@ -2,11 +2,7 @@ package smtp
 
 import (
 	"fmt"
-	"net"
 	"slices"
-	"time"
-
-	"mailproof/fakes/script"
 )
 
 // The values of [Options.OverLimit].
@@ -54,26 +50,4 @@ func (s *Server) release(c *conn) {
 	}
 	s.waiting = slices.DeleteFunc(s.waiting, func(other *conn) bool { return other == c })
 	s.admitWaiting()
-}
-
-// enforceLimit resets or delays a connection above the limit, before any TLS handshake. It leaves
-// c.crowded set if the connection is to get a 421.
-func (c *conn) enforceLimit() error {
-	if !c.crowded || c.srv.opt.OverLimit == overLimit421 {
-		return nil
-	}
-	c.crowded = false
-	if c.srv.opt.OverLimit == overLimitReset {
-		c.note(c.event(StageConnect), script.Fault{Rule: RuleConnections, Action: Action{Kind: script.Reset, Stage: StageConnect}})
-		c.kill(true)
-		return net.ErrClosed
-	}
-	c.note(c.event(StageConnect), script.Fault{Rule: RuleConnections, Action: Action{Kind: script.Delay, Stage: StageConnect}})
-	for !c.admitted.Load() {
-		if c.peerGone() || c.hungUp() || !c.wait(20*time.Millisecond) {
-			c.kill(false)
-			return net.ErrClosed
-		}
-	}
-	return nil
 }

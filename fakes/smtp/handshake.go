@@ -1,20 +1,16 @@
 package smtp
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"mailproof/fakes/socket"
 )
 
 // FailedHandshake is a connection on which TLS did not come about. It has no row in the ledger.
@@ -146,17 +142,6 @@ func (c *conn) beginsWithTLS() bool {
 	return true
 }
 
-// tlsReader notes the end of TLS, which comes before the end of the connection.
-type tlsReader struct{ c *conn }
-
-func (r tlsReader) Read(p []byte) (int, error) {
-	n, err := r.c.rw.Read(p)
-	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && r.c.goneErr() == nil {
-		r.c.closedTLS.Store(true)
-	}
-	return n, err
-}
-
 // endTLS ends TLS in order. A fault closes the connection without it, as a crash does.
 func (c *conn) endTLS() {
 	secure, ok := c.rw.(*tls.Conn)
@@ -168,34 +153,4 @@ func (c *conn) endTLS() {
 		c.failHandshake("the client closed the connection when it had seen the certificate")
 	}
 	_ = secure.CloseWrite()
-}
-
-// peerGone reports whether the client is known to have left. A TLS client sends a last message
-// before it closes, so there unread bytes must not hide the end.
-func (c *conn) peerGone() bool {
-	return socket.PeerGone(c.tcp) || c.handshake.Load() >= handshakeDone && (c.closedTLS.Load() || c.hungUp())
-}
-
-func (c *conn) hungUp() (gone bool) {
-	raw, err := c.tcp.SyscallConn()
-	return err == nil && raw.Control(func(fd uintptr) { gone = hungUp(fd) }) == nil && gone
-}
-
-// watchPeer returns true as soon as the client is known to have left, and false when ctx ends or it
-// cannot be known.
-func (c *conn) watchPeer(ctx context.Context) bool {
-	if gone := socket.WatchPeer(ctx, c.tcp); gone || !c.secured {
-		return gone
-	}
-	// Unread bytes have ended that watch.
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !c.hungUp() {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-tick.C:
-		}
-	}
-	return true
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
-	"time"
 
 	"mailproof/fakes/script"
 )
@@ -40,29 +39,4 @@ func withLastingDefaults(a script.Action) script.Action {
 	a.Enhanced = cmp.Or(a.Enhanced, strconv.Itoa(a.Code/100)+detail)
 	a.Text = cmp.Or(a.Text, defaults.text)
 	return a
-}
-
-// quietFor reports whether no fault can apply to an email to these recipients.
-func (c *conn) quietFor(recipients ...string) bool {
-	return c.lasting.refusal == nil && c.srv.engine.QuietFor(recipients...)
-}
-
-// awaitCommand sets the deadline for the next command. That of a rule is exact, unlike that of [conn.readBy].
-func (c *conn) awaitCommand() {
-	if c.lasting.idle == nil {
-		c.extendDeadline()
-		return
-	}
-	now := time.Now()
-	c.tcp.Waiting(now)
-	c.readDeadline = now.Add(c.lasting.idle.For.D())
-	_ = c.tcp.SetReadDeadline(c.readDeadline)
-}
-
-// closeIdle sends the reply of [CloseIdle], which also ends an email that was begun.
-func (c *conn) closeIdle() {
-	if tx := c.tx(); tx != nil {
-		c.endRows(tx)
-	}
-	c.farewell(scripted(*c.lasting.idle))
 }

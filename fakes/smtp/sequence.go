@@ -2,7 +2,6 @@ package smtp
 
 import (
 	"bytes"
-	"io"
 	"slices"
 	"strings"
 
@@ -56,43 +55,6 @@ func (c *conn) refusal(verb string, arg []byte) reply {
 
 // lenient reports whether the server is the inbox, which like Mailpit takes mailers on a machine with a bad host name.
 func (c *conn) lenient() bool { return shared.Of(c.srv.opt.Shared) != nil }
-
-func (c *conn) passwordMatches(configured, given string) bool {
-	if all := shared.Of(c.srv.opt.Shared); all != nil {
-		return all.PasswordMatches(configured, given)
-	}
-	return configured == given
-}
-
-// refuse sends a refusal. It does not count as an error: to close the connection would hide the client's defect.
-// The first nested MAIL of a transaction gets a row, as the evidence of a missing RSET.
-func (c *conn) refuse(r reply) error {
-	if open := c.tx(); r == nestedMail && !open.nested && c.srv.ledger.Full() == "" {
-		open.nested = true
-		t := &tx{c: c, from: c.srv.Now()}
-		end := &rowEnd{tx: t, row: t.newRow("")}
-		c.mu.Lock()
-		c.pending = append(c.pending, end)
-		c.mu.Unlock()
-	}
-	return c.answer(r)
-}
-
-// refuseChunk discards the bytes of a BDAT. The last chunk ends the transaction, also when it is refused.
-func (c *conn) refuseChunk(size int64, r reply) error {
-	if err := c.flush(); err != nil {
-		return err
-	}
-	c.extendDeadline()
-	if _, err := io.CopyN(io.Discard, c.br, size); err != nil {
-		return err
-	}
-	if tx := c.tx(); tx != nil {
-		c.endRows(tx)
-	}
-	c.chunks, c.resetting = chunkRefused, c.lastChunk
-	return c.answer(r)
-}
 
 var badAddress = reply{501, "5.1.3", "Bad address syntax"}
 

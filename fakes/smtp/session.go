@@ -7,18 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/emersion/go-sasl"
 	gosmtp "github.com/emersion/go-smtp"
 
-	"mailproof/fakes/decode"
 	"mailproof/fakes/ledger"
-	"mailproof/fakes/script"
 )
 
 // session is what go-smtp calls for one connection.
@@ -38,182 +34,6 @@ func (s *Server) newSession(gc *gosmtp.Conn) (gosmtp.Session, error) {
 	c.session = sess
 	c.mu.Unlock()
 	return sess, nil
-}
-
-// tx is one mail transaction, from MAIL on.
-type tx struct {
-	c       *conn
-	sender  string
-	from    int64
-	rcpts   []string // accepted ones
-	rows    []*row   // accepted ones; rows[0] may still be without a recipient
-	nRcpt   int      // RCPT commands so far
-	nested  bool     // another MAIL was refused
-	nth     int
-	subject string // what attempts are counted by
-
-	dotAt     int64
-	spool     *spool
-	head      []byte // the kept beginning of the email
-	size      int64  // of the whole email
-	key       string
-	messageID string
-	title     string // subject header
-
-	mu sync.Mutex // guards rows' list against the closing of the server
-}
-
-type row struct {
-	*ledger.Row
-	recipient string
-}
-
-// rowEnd is a row that the next answer ends.
-type rowEnd struct {
-	tx    *tx
-	row   *row
-	final bool // the answer to the dot
-}
-
-func (e *rowEnd) before(line string, whole, gone bool) {
-	e.row.Update(func(a *Attempt) {
-		a.Reply, a.Code = line, codeOf(line)
-		a.ReplyWritten = whole
-		a.PeerGone = a.PeerGone || gone
-		a.Breach = e.final && broken(*a)
-	})
-}
-
-// broken reports whether the final answer and what was done contradict each
-// other (RFC 5321 4.2.5).
-func broken(a Attempt) bool {
-	kept := a.Stored || a.Deduplicated
-	return (a.Code < 300) != kept
-}
-
-// after finishes the row. ReplyWritten was set before the write, so that a client that reads the
-// reply finds it in the ledger; after corrects it if the write failed.
-func (e *rowEnd) after(now int64, written bool) {
-	e.row.Finish(now, func(a *Attempt) {
-		a.ReplyWritten = written
-		if written && e.final {
-			a.Stage = string(StageReplied)
-		}
-	})
-}
-
-func codeOf(line string) int {
-	if len(line) < 3 {
-		return 0
-	}
-	n, err := strconv.Atoi(line[:3])
-	if err != nil {
-		return 0
-	}
-	return n
-}
-
-func (t *tx) list() []*row {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return append([]*row(nil), t.rows...)
-}
-
-func (t *tx) firstRow() int64 {
-	rows := t.list()
-	if len(rows) == 0 {
-		return 0
-	}
-	return rows[0].ID()
-}
-
-func (t *tx) update(f func(*Attempt)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, r := range t.rows {
-		r.Update(f)
-	}
-}
-
-func (t *tx) finish(now int64, f func(*Attempt)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, r := range t.rows {
-		r.Finish(now, f)
-	}
-}
-
-// note writes a fault into the rows that it concerns.
-func (t *tx) note(ev script.Event, st script.Fault) {
-	aboutOne := ev.Stage == StageRcpt || ev.Stage == StageLifecycle
-	for _, r := range t.list() {
-		if aboutOne && r.recipient != ev.Recipients[0] {
-			continue
-		}
-		r.Update(func(a *Attempt) {
-			if a.Fault != "" {
-				a.Fault += ","
-			}
-			a.Fault += st.Action.Name()
-			a.Rules = append(a.Rules[:len(a.Rules):len(a.Rules)], st.Rule)
-		})
-	}
-}
-
-// newRow opens a row for a recipient, or gives the email's first row its name.
-func (t *tx) newRow(recipient string) *row {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.rows) == 1 && t.rows[0].recipient == "" {
-		r := t.rows[0]
-		r.recipient = recipient
-		r.Update(func(a *Attempt) { a.Recipient, a.Stage = recipient, string(StageRcpt) })
-		return r
-	}
-	stage := StageRcpt
-	if recipient == "" {
-		stage = StageMail
-	}
-	r := &row{recipient: recipient, Row: t.c.srv.ledger.Begin(Attempt{
-		Transport: "smtp", Session: t.c.id, Client: t.c.client, Peer: t.c.clientIP(), Sender: t.sender,
-		Recipient: recipient, From: t.from, Stage: string(stage),
-	})}
-	t.rows = append(t.rows, r)
-	return r
-}
-
-// drop takes a refused recipient's row out of the email.
-func (t *tx) drop(r *row) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.rows = slices.DeleteFunc(t.rows, func(x *row) bool { return x == r })
-}
-
-// endRows lets the next answer end all rows of the email.
-func (c *conn) endRows(t *tx) {
-	c.srv.engine.EndEmail(c.id)
-	rows := t.list()
-	c.mu.Lock()
-	for _, x := range rows {
-		c.pending = append(c.pending, &rowEnd{tx: t, row: x})
-	}
-	c.mu.Unlock()
-	t.mu.Lock()
-	t.rows = nil
-	t.mu.Unlock()
-}
-
-// again opens rows for an email whose DATA was refused and is tried again within
-// the same transaction; false when it is not the first time that it is tried.
-func (t *tx) again() (first bool) {
-	if len(t.list()) > 0 {
-		return true
-	}
-	t.from = t.c.srv.Now()
-	for _, to := range t.rcpts {
-		t.newRow(to)
-	}
-	return false
 }
 
 // Mail begins a transaction: from here on the ledger has a row.
@@ -424,9 +244,6 @@ func (s *session) bodyFailed(t *tx, err error) error {
 	return s.final(t, reply{451, "4.4.2", "Connection lost before the end of the email"})
 }
 
-// headLimit is how much of an email is searched for headers.
-const headLimit = 64 << 10
-
 // body reads the email: hash and size of all of it, the kept beginning.
 func (s *session) body(t *tx, r io.Reader) (sum string, size int64, err error) {
 	h := sha256.New()
@@ -500,112 +317,6 @@ func (s *session) authenticate(user, pass string) error {
 	}
 	return usual[535].smtpError()
 }
-
-// loginServer is the server's side of AUTH LOGIN.
-type loginServer struct {
-	check func(user, pass string) error
-	user  *string
-	asked bool
-}
-
-func (l *loginServer) Next(response []byte) ([]byte, bool, error) {
-	if response == nil && !l.asked {
-		l.asked = true
-		return []byte("Username:"), false, nil
-	}
-	if l.user == nil {
-		user := string(response)
-		l.user = &user
-		return []byte("Password:"), false, nil
-	}
-	return nil, true, l.check(*l.user, string(response))
-}
-
-// identity is what attempts of an email are counted by. A sender may make a new Message-ID for each.
-func (t *tx) identity() string {
-	if t.key != "" {
-		return t.key
-	}
-	return strings.Join(t.rcpts, ",") + ": " + t.title
-}
-
-func (t *tx) readHeaders(keyHeader string) {
-	found := headers(t.head, keyHeader, "Message-ID", "Subject")
-	t.key, t.messageID, t.title = ledger.Clip(found[0].first()), ledger.Clip(found[1].first()), ledger.Clip(found[2].first())
-	if t.key == "" && t.c.srv.opt.KeyFromMessageID {
-		t.key = t.messageID
-	}
-}
-
-func (t *tx) header(name string) []string { return headers(t.head, name)[0] }
-
-// values of one header field, in their order.
-type values []string
-
-func (v values) first() string {
-	if len(v) == 0 {
-		return ""
-	}
-	return v[0]
-}
-
-// headers returns the values of all header fields of each name, unfolded and
-// decoded (RFC 2047 where it applies), in one pass.
-func headers(head []byte, names ...string) []values {
-	out := make([]values, len(names))
-	for len(head) > 0 {
-		field, rest := cutField(head)
-		if field == nil {
-			break
-		}
-		head = rest
-		name, value, ok := bytes.Cut(field, colon)
-		if !ok || blank(field[0]) {
-			continue // no field, or the continuation of none
-		}
-		name = bytes.TrimSpace(name)
-		for i, want := range names {
-			if len(name) == len(want) && strings.EqualFold(string(name), want) {
-				out[i] = append(out[i], decode.Header(unfold(value)))
-			}
-		}
-	}
-	return out
-}
-
-// cutField cuts the first field with the lines that continue it; nil is the end
-// of the header section.
-func cutField(head []byte) (field, rest []byte) {
-	end := 0
-	for {
-		line, _, ended := bytes.Cut(head[end:], newline)
-		if end == 0 && len(bytes.TrimRight(line, "\r")) == 0 {
-			return nil, nil
-		}
-		end += len(line)
-		if ended {
-			end++
-		}
-		if end == len(head) || !blank(head[end]) {
-			return head[:end], head[end:]
-		}
-	}
-}
-
-func blank(c byte) bool { return c == ' ' || c == '\t' }
-
-// unfold takes out the line ends and keeps the white space after them (RFC 5322
-// 2.2.3), and then trims: a value may begin with a fold, as go-mail and Python
-// write a long first word, and the white space around a value is no part of it.
-func unfold(value []byte) string {
-	var b strings.Builder
-	for line := range bytes.SplitSeq(value, newline) {
-		b.Write(bytes.TrimRight(line, "\r"))
-	}
-	return strings.TrimSpace(b.String())
-}
-
-var newline, colon = []byte{'\n'}, []byte{':'}
 
 // bodies are read buffers: one per body in transfer.
 var bodies = sync.Pool{New: func() any { b := make([]byte, 16<<10); return &b }}
