@@ -67,8 +67,7 @@ func (a acceptor) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := newConn(a.s, nc.(*socket.Conn))
-		c.tlsFirst = a.tlsFirst
+		c := newConn(a.s, nc.(*socket.Conn), a.tlsFirst)
 		if a.s.enter(c) {
 			return c, nil
 		}

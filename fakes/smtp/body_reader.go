@@ -9,7 +9,31 @@ import (
 	"time"
 
 	gosmtp "github.com/emersion/go-smtp"
+
+	"mailproof/fakes/script"
 )
+
+// bodyReader reads the emails of one connection, after DATA or in the chunks of BDAT. It bounds their size and time, and
+// injects the faults of [StageBody].
+type bodyReader struct {
+	opt      *Options
+	recorder *recorder
+	link     *link
+	faults   *injector
+	replies  *replyWriter
+
+	mode  mode
+	began time.Time
+	read  int64 // bytes of this email
+
+	eod       eodScanner // of DATA
+	chunkLeft int64      // bytes of the BDAT
+	lastChunk bool
+
+	pending []script.Fault // not yet due
+	dueAt   int64          // they are due once so many bytes were read
+	tarpit  time.Duration  // between two pieces
+}
 
 // mode says what the bytes from the client are.
 type mode uint8
@@ -17,55 +41,79 @@ type mode uint8
 const (
 	modeCommand mode = iota
 	modeData         // a body up to <CRLF>.<CRLF>
+	modeDot          // a command, but go-smtp still waits for the final dot
 	modeChunk        // the bytes of a BDAT
 )
 
-// readData discards what the session has left unread of a body.
-func (c *conn) readData(p []byte) (int, error) {
-	if _, err := io.Copy(io.Discard, &dataBody{c, math.MaxInt64}); err != nil {
-		return 0, err
-	}
-	return c.readRest(p), nil
+// begin starts the count and the clock of an email.
+func (b *bodyReader) begin() {
+	b.read = 0
+	b.began = time.Now()
+	b.eod = eodScanner{}
 }
 
-// dataBody reads the body of a DATA command without go-smtp, which would scan each byte a second
-// time. go-smtp sees an empty body.
+// expectData follows the answer 354.
+func (b *bodyReader) expectData() {
+	b.mode = modeData
+	if t := b.recorder.current(); t != nil {
+		t.update(func(a *Attempt) { a.Stage = string(StageData) })
+	}
+}
+
+func (b *bodyReader) inData() bool { return b.mode == modeData || b.mode == modeDot }
+
+// finishData discards what the session has left unread of a body.
+func (b *bodyReader) finishData() error {
+	if b.mode == modeData {
+		if _, err := io.Copy(io.Discard, &dataBody{b, math.MaxInt64}); err != nil {
+			return err
+		}
+	}
+	b.mode = modeCommand
+	return nil
+}
+
+// readData reads the next piece of a body after DATA, which may be empty. end is true at the final dot.
+func (b *bodyReader) readData(p []byte) (n int, end bool, err error) {
+	raw, err := b.peek(len(p) - 1)
+	if err != nil {
+		return 0, false, unexpected(err)
+	}
+	n, used, end := b.eod.unstuff(p, raw)
+	if end {
+		if err := b.injectDue(true); err != nil {
+			return 0, false, err
+		}
+		b.mode = modeDot
+	}
+	b.consume(used)
+	return n, end, nil
+}
+
+// dataBody is the body of a DATA command. The session reads it without go-smtp, which would scan each byte a second time.
 type dataBody struct {
-	c    *conn
+	body *bodyReader
 	left int64 // of Options.MaxMessageBytes
 }
 
 func (d *dataBody) Read(p []byte) (int, error) {
-	c := d.c
 	for {
-		b, err := c.peekBody(len(p) - 1)
-		if err != nil {
-			return 0, unexpected(err)
-		}
-		out, in, end := c.eod.unstuff(p, b)
-		if end {
-			if err := c.injectInBody(true); err != nil {
-				return 0, err
-			}
-			c.mode, c.lineBuf = modeCommand, endOfData
-		}
-		_, _ = c.br.Discard(in)
-		c.read += int64(in)
-		d.left -= int64(out)
+		n, end, err := d.body.readData(p)
+		d.left -= int64(n)
 		switch {
+		case err != nil:
+			return 0, err
 		case d.left < 0 && end:
 			return 0, gosmtp.ErrDataTooLarge
 		case d.left < 0:
 			continue // discard the rest
 		case end:
-			return out, io.EOF
-		case out > 0:
-			return out, nil
+			return n, io.EOF
+		case n > 0:
+			return n, nil
 		}
 	}
 }
-
-var endOfData = []byte(".\r\n")
 
 func unexpected(err error) error {
 	if errors.Is(err, io.EOF) {
@@ -74,120 +122,134 @@ func unexpected(err error) error {
 	return err
 }
 
-func (c *conn) readChunk(p []byte) (int, error) {
-	b, err := c.peekBody(int(min(int64(len(p)), c.chunk)))
+// expectChunk follows a BDAT command.
+func (b *bodyReader) expectChunk(size int64, last bool) {
+	b.chunkLeft, b.lastChunk = size, last
+	if size > 0 {
+		b.mode = modeChunk
+	}
+}
+
+func (b *bodyReader) inChunk() bool { return b.mode == modeChunk }
+
+func (b *bodyReader) readChunk(p []byte) (int, error) {
+	raw, err := b.peek(int(min(int64(len(p)), b.chunkLeft)))
 	if err != nil {
 		return 0, err
 	}
-	if c.chunk -= int64(len(b)); c.chunk == 0 {
-		if err := c.injectInBody(c.lastChunk); err != nil {
+	b.chunkLeft -= int64(len(raw))
+	if b.chunkLeft == 0 {
+		if err := b.injectDue(b.lastChunk); err != nil {
 			return 0, err
 		}
-		c.mode = modeCommand
+		b.mode = modeCommand
 	}
-	return c.take(p, b), nil
+	n := copy(p, raw)
+	b.consume(n)
+	return n, nil
 }
 
-func (c *conn) take(p, b []byte) int {
-	n := copy(p, b)
-	_, _ = c.br.Discard(n)
-	c.read += int64(n)
-	return n
+func (b *bodyReader) consume(n int) {
+	_, _ = b.link.in.Discard(n)
+	b.read += int64(n)
 }
 
 // errEndless ends a body that does not end.
 var errEndless = errors.New("body exceeds every bound")
 
-// peekBody returns at most limit buffered bytes of a body, at least one. The
+// peek returns at most limit buffered bytes of a body, at least one. The
 // rules of stage body apply here.
-func (c *conn) peekBody(limit int) ([]byte, error) {
-	if c.read > 2*c.srv.opt.MaxMessageBytes+1<<20 {
-		c.farewell(reply{552, "5.3.4", "Message exceeds every bound, closing"})
+func (b *bodyReader) peek(limit int) ([]byte, error) {
+	if b.read > 2*b.opt.MaxMessageBytes+1<<20 {
+		b.replies.farewell(reply{552, "5.3.4", "Message exceeds every bound, closing"})
 		return nil, errEndless
 	}
-	if c.tarpit > 0 && c.read > 0 && !c.wait(c.tarpit) {
-		c.kill(false)
+	if b.tarpit > 0 && b.read > 0 && !b.faults.wait(b.tarpit) {
+		b.link.drop()
 		return nil, net.ErrClosed
 	}
-	if err := c.awaitBody(); err != nil {
+	if err := b.await(); err != nil {
 		return nil, err
 	}
-	if c.read == 0 {
-		c.beginBody()
+	if b.read == 0 {
+		b.askRules()
 	}
-	if err := c.injectInBody(false); err != nil {
+	if err := b.injectDue(false); err != nil {
 		return nil, err
 	}
-	if c.tarpit > 0 {
+	if b.tarpit > 0 {
 		limit = min(limit, tarpitChunk)
 	}
-	if c.bodyFaults != nil {
-		limit = int(min(int64(limit), c.bodyAt-c.read))
+	if b.pending != nil {
+		limit = int(min(int64(limit), b.dueAt-b.read))
 	}
-	return c.br.Peek(min(limit, c.br.Buffered()))
+	return b.link.in.Peek(min(limit, b.link.in.Buffered()))
 }
 
 // tarpitChunk is how many bytes a tarpit reads between two waits.
 const tarpitChunk = 128
 
-// awaitBody waits for at least one byte of a body.
-func (c *conn) awaitBody() error {
-	if c.br.Buffered() > 0 {
+// await waits for at least one byte of a body.
+func (b *bodyReader) await() error {
+	if b.link.in.Buffered() > 0 {
 		return nil
 	}
-	if err := c.flush(); err != nil {
+	if err := b.link.flush(); err != nil {
 		return err
 	}
-	deadline := time.Now().Add(c.srv.opt.IdleTimeout)
-	if whole := c.began.Add(c.srv.opt.MailTimeout); whole.Before(deadline) {
+	deadline := time.Now().Add(b.opt.IdleTimeout)
+	if whole := b.began.Add(b.opt.MailTimeout); whole.Before(deadline) {
 		deadline = whole
 	}
-	c.readBy(deadline)
-	c.tcp.Waiting(c.began)
-	_, err := c.br.Peek(1)
-	c.tcp.Waiting(time.Time{})
+	b.link.readBy(deadline)
+	b.link.tcp.Waiting(b.began)
+	_, err := b.link.in.Peek(1)
+	b.link.tcp.Waiting(time.Time{})
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		// What would follow is the rest of the body: it must not be read as
 		// commands.
-		if tx := c.tx(); tx != nil {
-			c.endRows(tx)
-		}
-		c.farewell(reply{421, "4.4.2", "Timeout inside the email, closing"})
+		b.recorder.refuseEmail()
+		b.replies.farewell(reply{421, "4.4.2", "Timeout inside the email, closing"})
 		return net.ErrClosed
 	}
 	if err != nil {
-		c.mode = modeCommand
+		b.mode = modeCommand
 	}
 	return err
 }
 
-// beginBody asks the rules of the body, once for each email; they apply when
+// askRules asks the rules of the body, once for each email; they apply when
 // their number of bytes has been read.
-func (c *conn) beginBody() {
-	tx := c.tx()
-	c.bodyFaults, c.bodyAt, c.tarpit = nil, 0, 0
-	if tx == nil {
+func (b *bodyReader) askRules() {
+	b.pending = nil
+	b.dueAt = 0
+	b.tarpit = 0
+	t := b.recorder.current()
+	if t == nil {
 		return
 	}
-	tx.update(func(a *Attempt) { a.Stage = string(StageBody) })
-	if c.srv.engine.QuietFor(tx.rcpts...) {
-		return
-	}
-	c.bodyFaults = c.srv.engine.Decide(c.txEvent(tx, StageBody))
-	for _, st := range c.bodyFaults {
-		c.bodyAt = max(c.bodyAt, st.Action.Bytes)
+	t.update(func(a *Attempt) { a.Stage = string(StageBody) })
+	b.pending = b.faults.decide(t, StageBody)
+	for _, fault := range b.pending {
+		b.dueAt = max(b.dueAt, fault.Action.Bytes)
 	}
 }
 
-// injectInBody injects the faults of stage body once enough of the body was read, or all of it.
-func (c *conn) injectInBody(end bool) error {
-	if c.bodyFaults == nil || (c.read < c.bodyAt && !end) {
+// injectDue injects the faults of stage body once enough of the body was read, or all of it.
+func (b *bodyReader) injectDue(end bool) error {
+	if b.pending == nil || (b.read < b.dueAt && !end) {
 		return nil
 	}
-	faults := c.bodyFaults
-	c.bodyFaults = nil
-	if tx := c.tx(); tx != nil && c.injectAll(c.txEvent(tx, StageBody), faults).gone {
+	faults := b.pending
+	b.pending = nil
+	t := b.recorder.current()
+	if t == nil {
+		return nil
+	}
+	out := b.faults.inject(t.event(StageBody), faults)
+	if out.gone {
 		return net.ErrClosed
 	}
+	b.tarpit = out.tarpit
 	return nil
 }

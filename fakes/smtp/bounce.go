@@ -49,25 +49,25 @@ func (o *Options) vocabulary() script.Vocabulary {
 }
 
 // lifecycle asks the rules what becomes of one recipient's stored copy.
-func (c *conn) lifecycle(t *tx, r *row) {
-	if c.srv.opt.BounceURL == "" || c.srv.engine.QuietFor(r.recipient) {
+func (s *Server) lifecycle(t *tx, r *row) {
+	if s.opt.BounceURL == "" || s.engine.QuietFor(r.recipient) {
 		return
 	}
-	ev := c.txEvent(t, StageLifecycle)
+	ev := t.event(StageLifecycle)
 	ev.Recipients = []string{r.recipient}
 	if len(t.rcpts) > 1 { // each has its own draw
 		ev.Subject += " to " + r.recipient
 	}
-	for _, fault := range c.srv.engine.Decide(ev) {
+	for _, fault := range s.engine.Decide(ev) {
 		report := bounces.Report{
-			Row: r.ID(), Domain: c.srv.opt.Domain, Sender: t.sender, Recipient: r.recipient, Headers: headerSection(t.head),
+			Row: r.ID(), Domain: s.opt.Domain, Sender: t.sender, Recipient: r.recipient, Headers: headerSection(t.head),
 		}
 		if a := fault.Action; a.Kind == Bounce {
 			a.Code = cmp.Or(a.Code, bounceCodes[a.Error])
 			quoted := scripted(a)
 			report.Status, report.Reply = cmp.Or(quoted.enhanced, strconv.Itoa(a.Code/100)+".0.0"), quoted.line()
 		}
-		c.srv.bounces.Send(report, fault.Action.For.Or(time.Second))
+		s.bounces.Send(report, fault.Action.For.Or(time.Second))
 		t.note(ev, fault)
 	}
 }

@@ -13,6 +13,22 @@ import (
 	"time"
 )
 
+// commandReader reads the commands of one connection before go-smtp does. It answers those that are malformed or out of
+// sequence, those that a rule refuses, and STARTTLS. The rules of MAIL and RCPT are left to [session].
+type commandReader struct {
+	peer      *peer
+	sequence  *sequence
+	dialogue  *dialogue
+	recorder  *recorder
+	link      *link
+	handshake *handshake
+	faults    *injector
+	replies   *replyWriter
+	body      *bodyReader
+
+	errors int // up to maxErrors
+}
+
 // maxLine bounds a command line: 512 octets by RFC 5321 4.5.3.1.4, which
 // extensions raise; AUTH by RFC 4954 4 to 12288.
 const (
@@ -20,16 +36,17 @@ const (
 	maxAuthLine = 12288
 )
 
-// nextCommand reads commands until there is one that go-smtp is to answer.
-func (c *conn) nextCommand() ([]byte, error) {
+// next reads commands until there is one that go-smtp is to answer.
+func (c *commandReader) next() ([]byte, error) {
 	for {
-		if c.resetting {
+		if c.sequence.resetting {
 			return []byte("RSET\r\n"), nil
 		}
 		line, err := c.readLine()
-		c.tcp.Waiting(time.Time{})
-		if c.lasting.idle != nil && errors.Is(err, os.ErrDeadlineExceeded) {
-			c.closeIdle()
+		c.link.tcp.Waiting(time.Time{})
+		if idle := c.faults.idle; idle != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+			c.recorder.refuseEmail()
+			c.replies.farewell(scripted(*idle))
 			return nil, net.ErrClosed
 		}
 		if err != nil {
@@ -38,54 +55,55 @@ func (c *conn) nextCommand() ([]byte, error) {
 		if line == nil {
 			continue
 		}
-		c.tellCommand(line)
-		if c.inAuth {
-			c.inAuth = false
+		c.dialogue.tellCommand(line, c.sequence.inAuth)
+		if c.sequence.inAuth {
+			c.sequence.inAuth = false
 			return line, nil
 		}
 		pass, err := c.command(line)
 		if err != nil {
 			return nil, err
 		}
-		bare := pass && len(bytes.TrimSpace(line)) == len(c.verb)
-		if bare && (c.verb == "EHLO" || c.verb == "HELO") {
-			return []byte(c.verb + " unknown\r\n"), nil // go-smtp needs a name
-		}
-		if bare && line[len(c.verb)] == ' ' {
-			return []byte(c.verb + "\r\n"), nil // go-smtp refuses a space at the end
-		}
-		if pass && c.verb == "MAIL" {
-			c.sender, line = normalizeMail(line)
-		}
 		if pass {
-			return line, nil
+			return c.normalized(line), nil
 		}
 	}
 }
 
-// closeIdle sends the reply of [CloseIdle], which also ends an email that was begun.
-func (c *conn) closeIdle() {
-	if tx := c.tx(); tx != nil {
-		c.endRows(tx)
+// normalized is a command in the form that go-smtp accepts.
+func (c *commandReader) normalized(line []byte) []byte {
+	verb := c.sequence.verb
+	bare := len(bytes.TrimSpace(line)) == len(verb)
+	switch {
+	case bare && (verb == "EHLO" || verb == "HELO"):
+		return []byte(verb + " unknown\r\n") // go-smtp needs a name
+	case bare && line[len(verb)] == ' ':
+		return []byte(verb + "\r\n") // go-smtp refuses a space at the end
+	case verb == "MAIL":
+		c.sequence.sender, line = normalizeMail(line)
 	}
-	c.farewell(scripted(*c.lasting.idle))
+	return line
 }
 
 // readLine reads one line with its end. It answers too long ones itself and
 // returns nil for them.
-func (c *conn) readLine() ([]byte, error) {
-	var long []byte
-	if !c.moreCommands() {
-		if err := c.flush(); err != nil {
+func (c *commandReader) readLine() ([]byte, error) {
+	if !c.link.moreCommands() {
+		if err := c.link.flush(); err != nil {
 			return nil, err
 		}
 	}
-	c.awaitCommand()
-	if c.verb == "" && !c.secured && c.beginsWithTLS() {
+	if idle := c.faults.idle; idle != nil {
+		c.link.readWithin(idle.For.D())
+	} else {
+		c.link.extendDeadline()
+	}
+	if c.sequence.verb == "" && c.handshake.closeIfUnasked() {
 		return nil, net.ErrClosed
 	}
+	var long []byte
 	for {
-		part, err := c.br.ReadSlice('\n')
+		part, err := c.link.in.ReadSlice('\n')
 		if err == nil && long == nil {
 			return part, nil
 		}
@@ -103,64 +121,67 @@ func (c *conn) readLine() ([]byte, error) {
 
 // skipLine drops the rest of a line that is too long and answers it. A line
 // without end is bounded by its size: then the connection ends.
-func (c *conn) skipLine() error {
+func (c *commandReader) skipLine() error {
 	const endless = 1 << 20
 	dropped := 0
 	for {
-		part, err := c.br.ReadSlice('\n')
+		part, err := c.link.in.ReadSlice('\n')
 		dropped += len(part)
 		if err == nil {
-			break
+			return c.answerError(lineTooLong)
 		}
 		if !errors.Is(err, bufio.ErrBufferFull) {
 			return err
 		}
 		if dropped > endless {
-			c.farewell(reply{500, "5.5.2", "Line too long, closing"})
+			c.replies.farewell(reply{500, "5.5.2", "Line too long, closing"})
 			return net.ErrClosed
 		}
 	}
-	return c.tooLong()
 }
 
-func (c *conn) tooLong() error {
-	_ = c.answer(reply{500, "5.5.2", "Line too long"})
-	return c.countError()
-}
+var lineTooLong = reply{500, "5.5.2", "Line too long"}
 
 // maxErrors of a session: unknown commands and lines that are too long.
 const maxErrors = 10
 
-func (c *conn) countError() error {
-	if c.errs++; c.errs <= maxErrors {
+// answerError answers what counts towards maxErrors.
+func (c *commandReader) answerError(r reply) error {
+	_ = c.replies.answer(r)
+	c.errors++
+	if c.errors <= maxErrors {
 		return nil
 	}
-	c.farewell(reply{421, "4.7.0", "Too many errors"})
+	c.replies.farewell(reply{421, "4.7.0", "Too many errors"})
 	return net.ErrClosed
+}
+
+// answerScripted sends the answer of a rule. Its error only says whether the connection is closed.
+func (c *commandReader) answerScripted(r reply) error {
+	_ = c.replies.answer(r)
+	return c.link.err()
 }
 
 // command looks at one command before go-smtp does. pass is false when it was
 // answered here.
-func (c *conn) command(line []byte) (pass bool, err error) {
+func (c *commandReader) command(line []byte) (pass bool, err error) {
 	verb, arg := split(line)
-	c.verb = verb
-	c.handshake.CompareAndSwap(handshakeDone, handshakeUsed)
-	if len(line) > maxLine && verb != "AUTH" {
-		return false, c.tooLong()
-	}
-	if !slices.Contains(verbs, verb) {
-		_ = c.answer(reply{500, "5.5.2", "Command not recognized"})
-		return false, c.countError()
-	}
-	if verb == "BDAT" {
+	c.sequence.verb = verb
+	c.handshake.unused = false
+	switch {
+	case len(line) > maxLine && verb != "AUTH":
+		return false, c.answerError(lineTooLong)
+	case !slices.Contains(verbs, verb):
+		return false, c.answerError(reply{500, "5.5.2", "Command not recognized"})
+	case verb == "BDAT":
 		return c.bdat(string(arg))
 	}
-	if r := c.refusal(verb, arg); r.code != 0 {
+	if r := c.sequence.refusal(arg, c.recorder.current(), c.link.secured.Load()); r.code != 0 {
 		return false, c.refuse(r)
 	}
 	switch verb {
 	case "EHLO", "HELO":
-		c.client = strings.TrimSpace(string(arg))
+		c.peer.name = strings.TrimSpace(string(arg))
 		return c.ask(StageEHLO)
 	case "STARTTLS":
 		return false, c.startTLS()
@@ -191,124 +212,113 @@ func split(line []byte) (verb string, arg []byte) {
 // verbs are the known commands; split returns them without an allocation.
 var verbs = []string{"MAIL", "RCPT", "DATA", "QUIT", "RSET", "EHLO", "HELO", "BDAT", "NOOP", "VRFY", "AUTH", "STARTTLS"}
 
-// ask asks the rules about a command that belongs to no recipient.
-func (c *conn) ask(stage Stage) (pass bool, err error) {
-	if c.srv.engine.Quiet() {
-		return true, nil
+// refuse answers a command that is out of sequence. It does not count as an error: to close the connection would hide
+// the client's defect.
+func (c *commandReader) refuse(r reply) error {
+	if r == nestedMail {
+		c.recorder.refuseNestedMail()
 	}
-	out := c.at(c.event(stage))
+	return c.replies.answer(r)
+}
+
+// ask asks the rules about a command that belongs to no recipient.
+func (c *commandReader) ask(stage Stage) (pass bool, err error) {
+	out := c.faults.atCommand(stage)
 	switch {
 	case out.gone:
 		return false, net.ErrClosed
 	case out.answer != nil:
-		c.resetting = out.answer.code == 250 && (stage == StageRset || stage == StageEHLO)
-		_ = c.answer(*out.answer)
-		return false, c.goneErr()
+		c.sequence.resetting = out.answer.code == 250 && (stage == StageRset || stage == StageEHLO)
+		return false, c.answerScripted(*out.answer)
 	}
 	return true, nil
 }
 
 // askData asks about DATA; a refusal ends the attempts of the email.
-func (c *conn) askData() (bool, error) {
-	tx := c.tx()
-	first := tx.again()
-	out := c.atTx(tx, StageData)
+func (c *commandReader) askData() (pass bool, err error) {
+	t := c.recorder.current()
+	repeated := c.recorder.reopen(t)
+	out := c.faults.atTx(t, StageData)
 	switch {
 	case out.gone:
 		return false, net.ErrClosed
 	case out.answer != nil:
-		c.endRows(tx)
-		_ = c.answer(*out.answer)
-		if !first { // each time costs a row for each recipient
-			return false, c.countError()
+		c.recorder.refuseEmail()
+		if repeated { // each time costs a row for each recipient
+			return false, c.answerError(*out.answer)
 		}
-		return false, c.goneErr()
+		return false, c.answerScripted(*out.answer)
 	}
-	c.read, c.began, c.eod = 0, time.Now(), eodScanner{}
+	c.body.begin()
 	return true, nil
 }
 
 // bdat prepares for the bytes that follow a BDAT command, whatever becomes of
 // it.
-func (c *conn) bdat(arg string) (bool, error) {
-	size, rest, _ := strings.Cut(strings.TrimSpace(arg), " ")
-	n, err := strconv.ParseUint(size, 10, 32)
+func (c *commandReader) bdat(arg string) (pass bool, err error) {
+	digits, rest, _ := strings.Cut(strings.TrimSpace(arg), " ")
+	size, err := strconv.ParseUint(digits, 10, 32)
 	if err != nil {
 		return true, nil // go-smtp refuses it and reads no bytes
 	}
-	c.lastChunk = strings.EqualFold(strings.TrimSpace(rest), "LAST")
-	if r := c.refusal("BDAT", nil); r.code != 0 {
-		return false, c.refuseChunk(int64(n), r)
+	last := strings.EqualFold(strings.TrimSpace(rest), "LAST")
+	t := c.recorder.current()
+	if r := c.sequence.refusal(nil, t, c.link.secured.Load()); r.code != 0 {
+		return false, c.refuseChunk(int64(size), last, r)
 	}
-	if tx := c.tx(); c.chunks == noChunk {
-		c.read, c.began = 0, time.Now()
-		tx.again()
-		switch out := c.atTx(tx, StageData); {
+	if c.sequence.chunks == noChunk {
+		c.body.begin()
+		c.recorder.reopen(t)
+		switch out := c.faults.atTx(t, StageData); {
 		case out.gone:
 			return false, net.ErrClosed
 		case out.answer != nil:
-			return false, c.refuseChunk(int64(n), *out.answer)
+			return false, c.refuseChunk(int64(size), last, *out.answer)
 		}
 	}
-	c.mode, c.chunk, c.chunks = modeChunk, int64(n), chunkAccepted
+	c.sequence.chunks = chunkAccepted
+	c.body.expectChunk(int64(size), last)
 	return true, nil
 }
 
-// refuse sends a refusal. It does not count as an error: to close the connection would hide the client's defect.
-// The first nested MAIL of a transaction gets a row, as the evidence of a missing RSET.
-func (c *conn) refuse(r reply) error {
-	if open := c.tx(); r == nestedMail && !open.nested && c.srv.ledger.Full() == "" {
-		open.nested = true
-		t := &tx{c: c, from: c.srv.Now()}
-		end := &rowEnd{tx: t, row: t.newRow("")}
-		c.mu.Lock()
-		c.pending = append(c.pending, end)
-		c.mu.Unlock()
-	}
-	return c.answer(r)
-}
-
 // refuseChunk discards the bytes of a BDAT. The last chunk ends the transaction, also when it is refused.
-func (c *conn) refuseChunk(size int64, r reply) error {
-	if err := c.flush(); err != nil {
+func (c *commandReader) refuseChunk(size int64, last bool, r reply) error {
+	if err := c.link.flush(); err != nil {
 		return err
 	}
-	c.extendDeadline()
-	if _, err := io.CopyN(io.Discard, c.br, size); err != nil {
+	c.link.extendDeadline()
+	if _, err := io.CopyN(io.Discard, c.link.in, size); err != nil {
 		return err
 	}
-	if tx := c.tx(); tx != nil {
-		c.endRows(tx)
-	}
-	c.chunks, c.resetting = chunkRefused, c.lastChunk
-	return c.answer(r)
+	c.recorder.refuseEmail()
+	c.sequence.chunks = chunkRefused
+	c.sequence.resetting = last
+	return c.replies.answer(r)
 }
 
 // startTLS takes the connection into TLS without go-smtp's knowledge.
-func (c *conn) startTLS() error {
-	if !c.offersTLS() {
-		_ = c.answer(reply{502, "5.5.1", "TLS is not available"})
-		return c.countError()
+func (c *commandReader) startTLS() error {
+	if !c.handshake.offered() {
+		return c.answerError(reply{502, "5.5.1", "TLS is not available"})
 	}
-	out := c.at(c.event(StageSTARTTLS))
+	out := c.faults.at(c.peer.event(StageSTARTTLS))
 	switch {
 	case out.gone:
 		return net.ErrClosed
 	case out.answer != nil:
-		_ = c.answer(*out.answer)
-		return c.goneErr()
+		return c.answerScripted(*out.answer)
 	}
-	if err := errors.Join(c.answer(reply{220, "2.0.0", "Ready to start TLS"}), c.flush()); err != nil {
+	if err := errors.Join(c.replies.answer(reply{220, "2.0.0", "Ready to start TLS"}), c.link.flush()); err != nil {
 		return err
 	}
 	if out.breakTLS {
 		// A client has sent its hello by now, or will: it gets no answer.
-		_, _ = c.br.ReadByte()
-		c.kill(false)
+		_, _ = c.link.in.ReadByte()
+		c.link.drop()
 		return net.ErrClosed
 	}
-	// What was sent in clear behind STARTTLS must not count as said in TLS
-	// (CVE-2011-0411): it is dropped.
-	c.introduced, c.resetting = false, true
-	return c.secure()
+	// The session begins anew (RFC 3207 4.2).
+	c.sequence.introduced = false
+	c.sequence.resetting = true
+	return c.handshake.run()
 }

@@ -1,13 +1,11 @@
 package smtp
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"io"
 	"net"
-	"sync"
-	"sync/atomic"
+	"slices"
 	"syscall"
 	"time"
 
@@ -16,146 +14,103 @@ import (
 	"mailproof/fakes/socket"
 )
 
-// conn stands between go-smtp and the socket. go-smtp's goroutine reads and
-// writes it; during BDAT a second one runs the session's Data, while the first
-// waits.
+// conn stands between go-smtp and the socket. It gives go-smtp one command at a time, and sees each answer whole before
+// it is sent. go-smtp's goroutine reads and writes it; during BDAT a second one runs the session's Data, while the
+// first waits.
 type conn struct {
-	srv     *Server
-	tcp     *socket.Conn
-	rw      net.Conn // the socket, or TLS over it
-	id      int64
-	crowded bool // one connection too many
+	srv   *Server
+	place place // within the limit of connections
 
-	admitted atomic.Bool // it counts towards the limit of connections
+	// Each of these parts uses only parts above it.
+	peer      peer
+	sequence  sequence
+	dialogue  dialogue
+	recorder  recorder
+	link      link
+	handshake handshake
+	faults    injector
+	replies   replyWriter
+	body      bodyReader
+	commands  commandReader
 
-	tlsFirst  bool         // TLS begins with the first byte
-	handshake atomic.Int32 // a handshakeState
-	heard     atomic.Bool  // the client has sent something in a handshake
-	closedTLS atomic.Bool  // the client has ended its side of TLS
-
-	br      *bufio.Reader
-	lineBuf []byte // the rest of the command line that go-smtp has not read yet
-	mode    mode
-	eod     eodScanner
-	chunk   int64 // bytes left of a BDAT chunk
-	read    int64 // bytes of the running body
-	began   time.Time
-
-	bodyFaults []script.Fault // of stage body, not yet due
-	bodyAt     int64          // due once so many bytes were read
-	tarpit     time.Duration  // between two chunks of the body
-	lastChunk  bool
-	chunks     chunking
-
-	lasting lastingFaults
-
-	verb       string // the command that is being answered; "" is the greeting
+	line       []byte // the rest of the line that go-smtp is reading
+	reply      []byte // the lines of the answer that go-smtp is writing
 	greeted    bool
-	client     string // EHLO name
-	sender     string // of the latest MAIL, if [normalizeMail] has taken it out
-	secured    bool
-	introduced bool // by EHLO or HELO, since the greeting or STARTTLS
-	loggedIn   bool
-	resetting  bool // go-smtp gets a RSET that the client has not sent, and its reply is dropped
-	inAuth     bool // the next line answers a 334
-	mails      int  // MAIL commands so far
-	errs       int
-	refused    string // the first error reply before any email
-
-	readDeadline time.Time
-	waited       bool // since the last answer: the client may be gone
-
-	out        []byte // whole answers that wait for the next one
-	reply      []byte // lines of the answer collected so far
-	mods       []script.Action
 	peerClosed bool // the client ended the session
-	closeAfter bool // close once the answer is written
-
-	mu         sync.Mutex
-	session    *session
-	pending    []*rowEnd      // rows that the next answer ends
-	faults     []script.Fault // at stages that belong to no email
-	tlsFailure string         // why the handshake failed
-	dead       bool           // the socket is closed
-	since      int64
 }
 
-func newConn(s *Server, nc *socket.Conn) *conn {
-	br := readers.Get().(*bufio.Reader)
-	br.Reset(nc)
-	return &conn{srv: s, tcp: nc, rw: nc, br: br, since: s.Now()}
+func newConn(s *Server, tcp *socket.Conn, implicitTLS bool) *conn {
+	opt := &s.opt
+	now := s.Now
+	c := &conn{srv: s}
+	c.peer = peer{addr: tcp.RemoteAddr(), since: now()}
+	c.sequence = sequence{opt: opt}
+	c.dialogue = dialogue{onLine: opt.OnLine, now: now, peer: &c.peer}
+	c.recorder = recorder{ledger: s.ledger, engine: s.engine, now: now, peer: &c.peer}
+	c.link = link{tcp: tcp, stream: tcp, in: pooledReader(tcp), idleTimeout: opt.IdleTimeout, beforeClose: c.closing}
+	c.handshake = handshake{opt: opt, failures: &s.failedHandshakes, now: now, peer: &c.peer, link: &c.link, implicit: implicitTLS}
+	c.faults = injector{
+		opt: opt, engine: s.engine, holds: s.holds, pauses: s.pauses, now: now,
+		peer: &c.peer, recorder: &c.recorder, link: &c.link,
+	}
+	c.replies = replyWriter{now: now, dialogue: &c.dialogue, recorder: &c.recorder, link: &c.link, faults: &c.faults}
+	c.body = bodyReader{opt: opt, recorder: &c.recorder, link: &c.link, faults: &c.faults, replies: &c.replies}
+	c.commands = commandReader{
+		peer: &c.peer, sequence: &c.sequence, dialogue: &c.dialogue, recorder: &c.recorder, link: &c.link,
+		handshake: &c.handshake, faults: &c.faults, replies: &c.replies, body: &c.body,
+	}
+	return c
 }
 
-func (c *conn) LocalAddr() net.Addr  { return c.tcp.LocalAddr() }
-func (c *conn) RemoteAddr() net.Addr { return c.tcp.RemoteAddr() }
+func (c *conn) LocalAddr() net.Addr  { return c.link.tcp.LocalAddr() }
+func (c *conn) RemoteAddr() net.Addr { return c.peer.addr }
 
-// go-smtp's own deadlines are not used: the ones here are finer.
+// go-smtp's own deadlines are not used: those of [link] are finer.
 func (c *conn) SetDeadline(time.Time) error      { return nil }
 func (c *conn) SetReadDeadline(time.Time) error  { return nil }
 func (c *conn) SetWriteDeadline(time.Time) error { return nil }
 
-// Read gives go-smtp one command line at a time, or bytes of a body.
+// Read gives go-smtp one line at a time, or the bytes of a BDAT.
 func (c *conn) Read(p []byte) (int, error) {
-	if err := c.goneErr(); err != nil {
+	if err := c.link.err(); err != nil {
 		return 0, err
 	}
-	if len(c.lineBuf) > 0 {
-		return c.readRest(p), nil
+	if len(c.line) == 0 {
+		if c.body.inChunk() {
+			return c.body.readChunk(p)
+		}
+		line, err := c.nextLine()
+		if err != nil {
+			return 0, err
+		}
+		c.line = line
 	}
-	switch c.mode {
-	case modeData:
-		return c.readData(p)
-	case modeChunk:
-		return c.readChunk(p)
+	n := copy(p, c.line)
+	c.line = c.line[n:]
+	return n, nil
+}
+
+var endOfData = []byte(".\r\n")
+
+// nextLine returns a command, or the final dot of DATA. The session reads the body, so go-smtp sees an empty one.
+func (c *conn) nextLine() ([]byte, error) {
+	if c.body.inData() {
+		return endOfData, c.body.finishData()
 	}
-	line, err := c.nextCommand()
+	line, err := c.commands.next()
 	if err != nil {
 		c.peerClosed = errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
-		return 0, err
 	}
-	if c.mode == modeChunk && c.chunk == 0 {
-		c.mode = modeCommand
-	}
-	c.lineBuf = line
-	return c.readRest(p), nil
-}
-
-func (c *conn) readRest(p []byte) int {
-	n := copy(p, c.lineBuf)
-	c.lineBuf = c.lineBuf[n:]
-	return n
-}
-
-// Close is called by go-smtp when the session is over.
-func (c *conn) Close() error {
-	if c.goneErr() == nil {
-		_ = c.flush() // the answer to QUIT, when more was sent behind it
-		c.endTLS()
-	}
-	c.kill(false)
-	if c.srv.leave(c) {
-		c.srv.engine.EndEmail(c.id) // one that went on after another goroutine had closed the socket
-		ended := c.record()
-		c.srv.ledger.AddSession(ended)
-		if tell := c.srv.opt.OnTLSFailure; tell != nil && ended.TLSFailure != "" {
-			tell(ended.TLSFailure)
-		}
-		// Nobody reads any more: Read and Write look first whether the socket is
-		// closed, and go-smtp calls Close from the goroutine that reads.
-		c.br.Reset(nil)
-		readers.Put(c.br)
-		c.br = nil
-	}
-	return nil
+	return line, err
 }
 
 // Write takes go-smtp's answers, line by line, and sends each when it is whole.
 func (c *conn) Write(p []byte) (int, error) {
-	if err := c.goneErr(); err != nil {
+	if err := c.link.err(); err != nil {
 		return 0, err
 	}
-	if c.resetting {
-		c.resetting, c.chunks = false, noChunk
+	if c.sequence.resetting {
+		c.sequence.resetDone()
 		return len(p), nil
 	}
 	c.reply = append(c.reply, p...)
@@ -167,96 +122,120 @@ func (c *conn) Write(p []byte) (int, error) {
 	if !c.greeted {
 		return len(p), c.greet(whole)
 	}
-	c.loggedIn = c.loggedIn || c.verb == "AUTH" && whole[0] == '2'
-	if c.verb == "EHLO" || c.verb == "HELO" {
-		c.introduced = c.introduced || whole[0] == '2'
-		whole = c.capabilities(whole)
+	if whole[0] == '2' {
+		c.sequence.accepted()
+		whole = c.completed(whole)
 	}
-	if c.verb == "MAIL" && whole[0] == '2' { // go-smtp repeats the sender, which normalizeMail has taken out
-		whole = bytes.Replace(whole, []byte("<>"), []byte("<"+c.sender+">"), 1)
-	}
-	if err := c.send(whole); err != nil {
+	if err := c.replies.send(whole); err != nil {
 		return 0, err
 	}
-	c.afterReply(whole)
+	c.sequence.answered(whole)
+	if bytes.HasPrefix(whole, []byte("354")) {
+		c.body.expectData()
+	}
 	return len(p), nil
+}
+
+// completed adds to a positive answer what go-smtp does not know: that STARTTLS is on offer, and the sender that
+// [normalizeMail] has taken out.
+func (c *conn) completed(whole []byte) []byte {
+	switch {
+	case c.sequence.verb == "EHLO" && c.handshake.offered() && bytes.HasPrefix(whole, []byte("250-")):
+		first := bytes.IndexByte(whole, '\n') + 1
+		return slices.Concat(whole[:first], []byte("250-STARTTLS\r\n"), whole[first:])
+	case c.sequence.verb == "MAIL":
+		return bytes.Replace(whole, []byte("<>"), []byte("<"+c.sequence.sender+">"), 1)
+	}
+	return whole
 }
 
 // greet asks the rules of the connection before the greeting leaves.
 func (c *conn) greet(greeting []byte) error {
 	c.greeted = true
-	c.tell(ledger.LineOpened, c.tcp.RemoteAddr().String())
+	c.dialogue.tell(ledger.LineOpened, c.peer.addr.String())
 	if err := c.enforceLimit(); err != nil {
 		return err
 	}
-	if c.tlsFirst {
-		if err := c.secure(); err != nil {
+	if c.handshake.implicit {
+		if err := c.handshake.run(); err != nil {
 			return err
 		}
 	}
-	if c.crowded {
-		c.note(c.event(StageConnect), script.Fault{Rule: RuleConnections, Action: Action{Kind: Reply, Stage: StageConnect, Code: 421}})
-		c.closeAfter = true
-		return c.answer(reply{421, "4.7.0", "Too many connections, try again later"})
+	if c.place.overLimit && c.srv.opt.OverLimit == overLimit421 {
+		c.noteOverLimit(Reply)
+		return c.replies.answerLast(reply{421, "4.7.0", "Too many connections, try again later"})
 	}
-	out := c.at(c.event(StageConnect))
+	out := c.faults.at(c.peer.event(StageConnect))
 	switch {
 	case out.gone:
 		return net.ErrClosed
 	case out.answer != nil:
 		// RFC 5321 3.1 lets a server that greeted with 554 wait for QUIT; this
 		// one closes, as most do.
-		c.closeAfter = true
-		return c.answer(*out.answer)
+		return c.replies.answerLast(*out.answer)
 	}
-	return c.send(greeting)
+	return c.replies.send(greeting)
 }
 
-// enforceLimit resets or delays a connection above the limit, before any TLS handshake. It leaves
-// c.crowded set if the connection is to get a 421.
+// enforceLimit resets or delays a connection above the limit, before any TLS handshake. A 421 must follow the handshake.
 func (c *conn) enforceLimit() error {
-	if !c.crowded || c.srv.opt.OverLimit == overLimit421 {
+	if !c.place.overLimit || c.srv.opt.OverLimit == overLimit421 {
 		return nil
 	}
-	c.crowded = false
 	if c.srv.opt.OverLimit == overLimitReset {
-		c.note(c.event(StageConnect), script.Fault{Rule: RuleConnections, Action: Action{Kind: script.Reset, Stage: StageConnect}})
-		c.kill(true)
+		c.noteOverLimit(script.Reset)
+		c.link.reset()
 		return net.ErrClosed
 	}
-	c.note(c.event(StageConnect), script.Fault{Rule: RuleConnections, Action: Action{Kind: script.Delay, Stage: StageConnect}})
-	for !c.admitted.Load() {
-		if c.peerGone() || c.hungUp() || !c.wait(20*time.Millisecond) {
-			c.kill(false)
+	c.noteOverLimit(script.Delay)
+	for !c.place.admitted.Load() {
+		if c.link.peerGone() || c.link.hungUp() || !c.faults.wait(20*time.Millisecond) {
+			c.link.drop()
 			return net.ErrClosed
 		}
 	}
 	return nil
 }
 
-// capabilities adds STARTTLS to the answer to EHLO, which go-smtp does not
-// know to be on offer.
-func (c *conn) capabilities(whole []byte) []byte {
-	if c.verb != "EHLO" || !c.offersTLS() || !bytes.HasPrefix(whole, []byte("250-")) {
-		return whole
+func (c *conn) noteOverLimit(kind script.Kind) {
+	action := Action{Kind: kind, Stage: StageConnect}
+	if kind == Reply {
+		action.Code = 421
 	}
-	first := bytes.IndexByte(whole, '\n') + 1
-	out := append([]byte(nil), whole[:first]...)
-	out = append(out, "250-STARTTLS\r\n"...)
-	return append(out, whole[first:]...)
+	c.recorder.note(c.peer.event(StageConnect), script.Fault{Rule: RuleConnections, Action: action})
 }
 
-// afterReply follows what go-smtp's answer means for the next bytes.
-func (c *conn) afterReply(whole []byte) {
-	switch {
-	case bytes.HasPrefix(whole, []byte("354")):
-		c.mode = modeData
-		if tx := c.tx(); tx != nil {
-			tx.update(func(a *Attempt) { a.Stage = string(StageData) })
+// closing runs before the socket is closed, so a client that sees the close finds its rows finished.
+func (c *conn) closing(peerGone bool) {
+	c.recorder.finishAll(peerGone)
+	c.dialogue.tellClosed(peerGone)
+}
+
+// Close is called by go-smtp when the session is over.
+func (c *conn) Close() error {
+	if c.link.err() == nil {
+		_ = c.link.flush() // the answer to QUIT, when more was sent behind it
+		if !c.recorder.hasFaults() {
+			c.handshake.failIfAbandoned()
 		}
-	case whole[0] == '2' && (c.verb == "RSET" || c.verb == "EHLO" || c.verb == "HELO"):
-		c.chunks = noChunk // also if go-smtp had no session to reset
-	case bytes.HasPrefix(whole, []byte("334")):
-		c.inAuth = true
+		c.link.endTLS()
 	}
+	c.link.drop()
+	if !c.srv.leave(c) {
+		return nil
+	}
+	c.srv.engine.EndEmail(c.peer.session) // one that went on after another goroutine had closed the socket
+	ended := c.recorder.session()
+	ended.Last = c.sequence.verb
+	ended.TLS = c.link.secured.Load()
+	ended.TLSFailure = c.handshake.failure
+	ended.PeerClosed = c.peerClosed
+	c.srv.ledger.AddSession(ended)
+	if tell := c.srv.opt.OnTLSFailure; tell != nil && ended.TLSFailure != "" {
+		tell(ended.TLSFailure)
+	}
+	// Nobody reads any more: Read and Write look first whether the socket is
+	// closed, and go-smtp calls Close from the goroutine that reads.
+	c.link.release()
+	return nil
 }

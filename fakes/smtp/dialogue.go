@@ -10,48 +10,41 @@ import (
 // hidden stands in a dialogue for what may be a credential.
 const hidden = "(hidden)"
 
-// tell passes a line to [Options.OnLine].
-func (c *conn) tell(kind, text string) {
-	if onLine := c.srv.opt.OnLine; onLine != nil {
-		onLine(c.id, ledger.Line{At: c.srv.Now(), Kind: kind, Text: ledger.Clip(text)})
+// dialogue passes the lines of one connection to [Options.OnLine].
+type dialogue struct {
+	onLine func(session int64, line ledger.Line) // may be nil
+	now    func() int64
+	peer   *peer
+}
+
+func (d *dialogue) tell(kind, text string) {
+	if d.onLine != nil {
+		d.onLine(d.peer.session, ledger.Line{At: d.now(), Kind: kind, Text: ledger.Clip(text)})
 	}
 }
 
-// tellCommand hides what follows the mechanism of AUTH. It also hides an unknown command: a client may send its
-// password although AUTH was refused.
-func (c *conn) tellCommand(line []byte) {
-	if c.srv.opt.OnLine == nil {
+// tellCommand hides what follows the mechanism of AUTH, and the response to a challenge (inAuth). It also hides an
+// unknown command: a client may send its password although AUTH was refused.
+func (d *dialogue) tellCommand(line []byte, inAuth bool) {
+	if d.onLine == nil {
 		return
 	}
 	verb, arg := split(line)
 	text := strings.TrimRight(string(line), "\r\n")
 	mechanism, _, hasSecret := strings.Cut(string(arg), " ")
 	switch {
-	case c.inAuth, !slices.Contains(verbs, verb):
+	case inAuth, !slices.Contains(verbs, verb):
 		text = hidden
 	case verb == "AUTH" && hasSecret:
 		text = "AUTH " + mechanism + " " + hidden
 	}
-	c.tell(ledger.LineClient, text)
+	d.tell(ledger.LineClient, text)
 }
 
-func (c *conn) tellClosed(byClient bool) {
+func (d *dialogue) tellClosed(byClient bool) {
 	who := ledger.LineServer
 	if byClient {
 		who = ledger.LineClient
 	}
-	c.tell(ledger.LineClosed, who)
-}
-
-// tellAttempts passes the rows to [Options.OnAttempt], without holding a lock.
-func (t *tx) tellAttempts() {
-	onAttempt := t.c.srv.opt.OnAttempt
-	if onAttempt == nil {
-		return
-	}
-	var rows []Attempt
-	t.update(func(a *Attempt) { rows = append(rows, *a) })
-	for _, a := range rows {
-		onAttempt(a)
-	}
+	d.tell(ledger.LineClosed, who)
 }

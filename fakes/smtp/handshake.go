@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -25,14 +26,34 @@ type FailedHandshake struct {
 // failedKept bounds the failed handshakes in memory.
 const failedKept = 1000
 
+// failedHandshakes are the first of a server.
+type failedHandshakes struct {
+	mu   sync.Mutex
+	kept []FailedHandshake
+}
+
+func (f *failedHandshakes) add(failed FailedHandshake) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.kept) < failedKept {
+		f.kept = append(f.kept, failed)
+	}
+}
+
+func (f *failedHandshakes) list() []FailedHandshake {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.kept)
+}
+
 // FailedHandshakes lists the first of them, then the handshakes that have not ended yet: a client
 // that speaks no TLS waits for a greeting, and the server waits for the client.
 func (s *Server) FailedHandshakes() []FailedHandshake {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := slices.Clone(s.failed)
+	all := s.failedHandshakes.list()
 	for c := range s.conns {
-		if c.tlsFirst && c.handshake.Load() == handshakeBegun {
+		if c.handshake.implicit && c.handshake.running.Load() {
 			all = append(all, FailedHandshake{Addr: c.LocalAddr().String(), Cause: "the client has not finished it, and may wait for a greeting without TLS"})
 		}
 	}
@@ -49,17 +70,51 @@ func (s *Server) stalledHandshakes() (causes []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		if c.handshake.Load() == handshakeBegun && c.isSilent() && !c.mayBeProbe() {
+		if h := &c.handshake; h.running.Load() && h.isSilent() && !h.mayBeProbe() {
 			causes = append(causes, awaitsGreeting)
 		}
 	}
 	return causes
 }
 
-func (c *conn) isSilent() bool { return c.tlsFirst && !c.heard.Load() }
+// handshake takes one connection into TLS, and says why if that fails.
+type handshake struct {
+	opt      *Options
+	failures *failedHandshakes
+	now      func() int64
+	peer     *peer
+	link     *link
 
-func (c *conn) mayBeProbe() bool {
-	return c.isSilent() && time.Duration(c.srv.Now()-c.since) < maxProbe
+	implicit bool        // TLS begins with the first byte
+	starttls bool        // it began with that command
+	running  atomic.Bool // it has begun, and has neither succeeded nor been reported as failed
+	heard    atomic.Bool // the client has sent something in it
+	unused   bool        // it has succeeded, and no command has come through TLS yet
+	failure  string
+}
+
+// offered reports whether the client may send STARTTLS.
+func (h *handshake) offered() bool {
+	return h.opt.TLS != nil && !h.opt.NoSTARTTLS && !h.link.secured.Load()
+}
+
+// run takes the connection into TLS, or closes it.
+func (h *handshake) run() error {
+	secure := tls.Server(handshakeConn{h.link.tcp, &h.heard}, h.opt.TLS)
+	h.link.extendDeadline()
+	h.starttls = !h.implicit
+	h.running.Store(true)
+	if err := secure.Handshake(); err != nil {
+		if serverCloses := h.link.err() != nil; !serverCloses && !h.mayBeProbe() {
+			h.fail(h.causeOf(err))
+		}
+		h.link.drop()
+		return fmt.Errorf("TLS handshake: %w", err)
+	}
+	h.running.Store(false)
+	h.unused = true
+	h.link.useTLS(secure)
+	return nil
 }
 
 // handshakeConn notes whether the client has sent anything.
@@ -76,50 +131,16 @@ func (h handshakeConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *conn) failHandshake(cause string) {
-	c.handshake.Store(handshakeNone)
-	c.mu.Lock()
-	c.tlsFailure = cause
-	c.mu.Unlock()
-	c.srv.mu.Lock()
-	defer c.srv.mu.Unlock()
-	if len(c.srv.failed) < failedKept {
-		c.srv.failed = append(c.srv.failed, FailedHandshake{c.LocalAddr().String(), c.verb == "STARTTLS", cause})
-	}
+func (h *handshake) isSilent() bool { return h.implicit && !h.heard.Load() }
+
+func (h *handshake) mayBeProbe() bool {
+	return h.isSilent() && time.Duration(h.now()-h.peer.since) < maxProbe
 }
 
-// The states of a connection's handshake.
-const (
-	handshakeNone int32 = iota
-	handshakeBegun
-	handshakeDone
-	handshakeUsed // a command came through TLS
-)
-
-func (c *conn) offersTLS() bool { return c.srv.opt.TLS != nil && !c.srv.opt.NoSTARTTLS && !c.secured }
-
-// secure takes the connection into TLS, or closes it.
-func (c *conn) secure() error {
-	secure := tls.Server(handshakeConn{c.tcp, &c.heard}, c.srv.opt.TLS)
-	c.extendDeadline()
-	c.handshake.Store(handshakeBegun)
-	if err := secure.Handshake(); err != nil {
-		if serverCloses := c.goneErr() != nil; !serverCloses && !c.mayBeProbe() {
-			c.failHandshake(c.handshakeCause(err))
-		}
-		c.kill(false)
-		return fmt.Errorf("TLS handshake: %w", err)
-	}
-	c.handshake.Store(handshakeDone)
-	c.rw, c.secured = secure, true
-	c.br.Reset(tlsReader{c})
-	return nil
-}
-
-func (c *conn) handshakeCause(err error) string {
+func (h *handshake) causeOf(err error) string {
 	var plain tls.RecordHeaderError
 	switch {
-	case c.isSilent():
+	case h.isSilent():
 		return awaitsGreeting
 	case errors.As(err, &plain):
 		return "the client speaks no TLS"
@@ -131,26 +152,30 @@ func (c *conn) handshakeCause(err error) string {
 	return err.Error()
 }
 
-// beginsWithTLS closes a connection whose first bytes are a TLS handshake, and no command.
-func (c *conn) beginsWithTLS() bool {
+// closeIfUnasked closes a connection without TLS whose next bytes are a handshake, and no command.
+func (h *handshake) closeIfUnasked() (closed bool) {
 	const handshakeRecord = 22 // RFC 8446 5.1
-	if first, err := c.br.Peek(1); err != nil || first[0] != handshakeRecord {
+	if h.link.secured.Load() {
 		return false
 	}
-	c.failHandshake("the client began with TLS, but this port begins without it")
-	c.kill(false)
+	if first, err := h.link.in.Peek(1); err != nil || first[0] != handshakeRecord {
+		return false
+	}
+	h.fail("the client began with TLS, but this port begins without it")
+	h.link.drop()
 	return true
 }
 
-// endTLS ends TLS in order. A fault closes the connection without it, as a crash does.
-func (c *conn) endTLS() {
-	secure, ok := c.rw.(*tls.Conn)
-	if !ok {
-		return
+// failIfAbandoned reports a client that has left without a command after the handshake. Node, Ruby and PHP check a
+// certificate, or its names, only then.
+func (h *handshake) failIfAbandoned() {
+	if h.unused && h.link.tlsEnded.Load() {
+		h.fail("the client closed the connection when it had seen the certificate")
 	}
-	// Node, Ruby and PHP check a certificate, or its names, only after the handshake.
-	if c.handshake.Load() == handshakeDone && c.closedTLS.Load() && len(c.record().Rules) == 0 {
-		c.failHandshake("the client closed the connection when it had seen the certificate")
-	}
-	_ = secure.CloseWrite()
+}
+
+func (h *handshake) fail(cause string) {
+	h.running.Store(false)
+	h.failure = cause
+	h.failures.add(FailedHandshake{h.link.tcp.LocalAddr().String(), h.starttls, cause})
 }

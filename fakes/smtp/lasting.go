@@ -8,12 +8,6 @@ import (
 	"mailproof/fakes/script"
 )
 
-// lastingFaults stay with a connection until it ends, also if their rule is used up or removed.
-type lastingFaults struct {
-	idle    *script.Action // of [CloseIdle]
-	refusal *script.Fault  // of [RefuseSession]
-}
-
 // refusable are the stages at which a session under [RefuseSession] gets its reply.
 var refusable = []script.Stage{StageMail, StageRcpt, StageData, StageDot}
 

@@ -2,8 +2,8 @@ package smtp
 
 import "mailproof/fakes/internal/shared"
 
-func (c *conn) passwordMatches(configured, given string) bool {
-	if all := shared.Of(c.srv.opt.Shared); all != nil {
+func (o *Options) passwordMatches(configured, given string) bool {
+	if all := shared.Of(o.Shared); all != nil {
 		return all.PasswordMatches(configured, given)
 	}
 	return configured == given

@@ -7,16 +7,26 @@ import (
 	"mailproof/fakes/script"
 )
 
-func (c *conn) event(stage Stage) script.Event {
+// peer is the client of one connection, as the rules and the ledger know it.
+type peer struct {
+	session int64 // the number of the connection
+	addr    net.Addr
+	since   int64  // when it connected, on the ledger's clock
+	name    string // of EHLO
+	mails   int    // MAIL commands so far
+}
+
+// event is what the rules learn at a stage that belongs to no email.
+func (p *peer) event(stage Stage) script.Event {
 	return script.Event{
-		Stage: stage, Connection: c.id, Message: c.mails, Client: c.client,
-		Subject: "connection " + strconv.FormatInt(c.id, 10), Nth: 1,
+		Stage: stage, Connection: p.session, Message: p.mails, Client: p.name,
+		Subject: "connection " + strconv.FormatInt(p.session, 10), Nth: 1,
 	}
 }
 
-func (c *conn) clientIP() string {
-	if a, ok := c.tcp.RemoteAddr().(*net.TCPAddr); ok {
+func (p *peer) ip() string {
+	if a, ok := p.addr.(*net.TCPAddr); ok {
 		return a.IP.String()
 	}
-	return c.tcp.RemoteAddr().String()
+	return p.addr.String()
 }

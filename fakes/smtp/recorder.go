@@ -2,94 +2,168 @@ package smtp
 
 import (
 	"strings"
+	"sync"
 
 	"mailproof/fakes/ledger"
 	"mailproof/fakes/script"
 )
 
-func (c *conn) tx() *tx {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.session == nil {
-		return nil
-	}
-	return c.session.tx
+// recorder keeps the ledger's account of one connection: the rows of the email in progress, the rows that wait for
+// their answer, and what belongs to no email. When an email ends, it tells the engine, which counts those in progress.
+type recorder struct {
+	ledger *ledger.Ledger
+	engine *script.Engine
+	now    func() int64
+	peer   *peer
+
+	refusal string // the first error reply before any email
+
+	mu      sync.Mutex     // against the goroutine of BDAT, and the closing of the server
+	tx      *tx            // nil outside a transaction
+	pending []*rowEnd      // rows that the next answer ends
+	faults  []script.Fault // at stages that belong to no email
 }
 
-// endRows lets the next answer end all rows of the email.
-func (c *conn) endRows(t *tx) {
-	c.srv.engine.EndEmail(c.id)
-	rows := t.list()
-	c.mu.Lock()
-	for _, x := range rows {
-		c.pending = append(c.pending, &rowEnd{tx: t, row: x})
-	}
-	c.mu.Unlock()
-	t.mu.Lock()
-	t.rows = nil
-	t.mu.Unlock()
+// begin opens a transaction, and its first row.
+func (r *recorder) begin(sender string) *tx {
+	r.peer.mails++
+	t := &tx{peer: r.peer, sender: sender, from: r.now()}
+	t.newRow(r.ledger, "")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tx = t
+	return t
 }
 
-// again opens rows for an email whose DATA was refused and is tried again within
-// the same transaction; false when it is not the first time that it is tried.
-func (t *tx) again() (first bool) {
+// current is the open transaction, or nil.
+func (r *recorder) current() *tx {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.tx
+}
+
+// reopen opens rows for an email whose DATA was refused and is tried again within the same transaction. It returns
+// false if the email still has its rows.
+func (r *recorder) reopen(t *tx) bool {
 	if len(t.list()) > 0 {
-		return true
+		return false
 	}
-	t.from = t.c.srv.Now()
+	t.from = r.now()
 	for _, to := range t.rcpts {
-		t.newRow(to)
+		t.newRow(r.ledger, to)
 	}
-	return false
+	return true
+}
+
+// refuse takes rows out of their email, and lets the next answer end them.
+func (r *recorder) refuse(t *tx, rows ...*row) {
+	r.endWithAnswer(t, rows, false)
+	for _, refused := range rows {
+		t.drop(refused)
+	}
+}
+
+// refuseEmail lets the next answer end all rows of the open transaction, if there is one.
+func (r *recorder) refuseEmail() {
+	if t := r.current(); t != nil {
+		r.engine.EndEmail(r.peer.session)
+		r.endWithAnswer(t, t.takeRows(), false)
+	}
+}
+
+// refuseNestedMail gives the first nested MAIL of the open transaction a row, as the evidence of a missing RSET.
+func (r *recorder) refuseNestedMail() {
+	open := r.current()
+	if open.nested || r.ledger.Full() != "" {
+		return
+	}
+	open.nested = true
+	t := &tx{peer: r.peer, from: r.now()}
+	r.refuse(t, t.newRow(r.ledger, ""))
+}
+
+// conclude lets the answer to the dot end the rows of an email.
+func (r *recorder) conclude(t *tx) {
+	r.engine.EndEmail(r.peer.session)
+	r.endWithAnswer(t, t.list(), true)
+}
+
+func (r *recorder) endWithAnswer(t *tx, rows []*row, final bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, ending := range rows {
+		r.pending = append(r.pending, &rowEnd{tx: t, row: ending, final: final})
+	}
 }
 
 // takePending takes the rows that the next answer ends.
-func (c *conn) takePending() []*rowEnd {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	ends := c.pending
-	c.pending = nil
+func (r *recorder) takePending() []*rowEnd {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ends := r.pending
+	r.pending = nil
 	return ends
+}
+
+// reset closes the transaction, and finishes the rows that no answer has ended.
+func (r *recorder) reset() {
+	r.mu.Lock()
+	t := r.tx
+	r.tx = nil
+	r.mu.Unlock()
+	r.engine.EndEmail(r.peer.session)
+	if t != nil {
+		t.finish(r.now(), nil)
+	}
+}
+
+// finishAll finishes the rows that still run when the connection ends.
+func (r *recorder) finishAll(peerGone bool) {
+	r.engine.EndEmail(r.peer.session)
+	markGone := func(a *Attempt) { a.PeerGone = a.PeerGone || peerGone }
+	for _, e := range r.takePending() { // decided, and never answered
+		e.row.Finish(r.now(), markGone)
+	}
+	if t := r.current(); t != nil {
+		t.finish(r.now(), markGone)
+	}
 }
 
 // note writes a fault into the rows it concerns: the email's, or only the one
 // recipient's; before there is an email, into the session.
-func (c *conn) note(ev script.Event, s script.Fault) {
-	tx := c.tx()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if tx == nil || ev.Stage == StageQuit || ev.Stage == StageRset {
-		if len(c.faults) < ledger.MaxFaults {
-			c.faults = append(c.faults, s)
-		}
-		return
-	}
-	tx.note(ev, s)
-}
-
-// endSession ends the rows that still run.
-func (c *conn) endSession(gone bool) {
-	c.srv.engine.EndEmail(c.id)
-	ends := c.takePending()
-	for _, e := range ends { // decided, and never answered
-		e.row.Finish(c.srv.Now(), func(a *Attempt) { a.PeerGone = a.PeerGone || gone })
-	}
-	if tx := c.tx(); tx != nil {
-		tx.finish(c.srv.Now(), func(a *Attempt) { a.PeerGone = a.PeerGone || gone })
+func (r *recorder) note(ev script.Event, fault script.Fault) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.tx != nil && ev.Stage != StageQuit && ev.Stage != StageRset:
+		r.tx.note(ev, fault)
+	case len(r.faults) < ledger.MaxFaults:
+		r.faults = append(r.faults, fault)
 	}
 }
 
-// record is the session as the ledger keeps it.
-func (c *conn) record() ledger.Session {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := ledger.Session{
-		ID: c.id, Client: c.client, From: c.since, To: c.srv.Now(),
-		Last: c.verb, Mails: c.mails, TLS: c.secured, PeerClosed: c.peerClosed, Refusal: c.refused, TLSFailure: c.tlsFailure,
+// hasFaults reports whether the session has a fault outside its emails.
+func (r *recorder) hasFaults() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.faults) > 0
+}
+
+// noteAnswer takes the first line of each answer.
+func (r *recorder) noteAnswer(line string) {
+	if isError := line >= "4"; isError && r.peer.mails == 0 && r.refusal == "" {
+		r.refusal = line
 	}
-	for _, st := range c.faults {
-		s.Fault = strings.TrimPrefix(s.Fault+","+st.Action.Name(), ",")
-		s.Rules = append(s.Rules, st.Rule)
+}
+
+// session is what the recorder knows of a connection that ends now.
+func (r *recorder) session() ledger.Session {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := ledger.Session{ID: r.peer.session, Client: r.peer.name, From: r.peer.since, To: r.now(), Mails: r.peer.mails, Refusal: r.refusal}
+	for _, fault := range r.faults {
+		s.Fault = strings.TrimPrefix(s.Fault+","+fault.Action.Name(), ",")
+		s.Rules = append(s.Rules, fault.Rule)
 	}
 	return s
 }

@@ -11,67 +11,79 @@ import (
 	"mailproof/fakes/script"
 )
 
-// answer sends an answer of our own.
-func (c *conn) answer(r reply) error { return c.send([]byte(r.line() + "\r\n")) }
+// replyWriter sends the answers of one connection, changed as the rules have asked, and ends the ledger's rows with them.
+type replyWriter struct {
+	now      func() int64
+	dialogue *dialogue
+	recorder *recorder
+	link     *link
+	faults   *injector
 
-// farewell sends a last answer and closes.
-func (c *conn) farewell(r reply) {
-	c.closeAfter = true
-	_ = c.answer(r)
-	c.kill(false)
+	last bool // close once an answer is written
 }
 
-// send sends one whole answer, changed as the rules of its stage asked, and
-// ends the rows that it ends.
-func (c *conn) send(whole []byte) error {
-	mods, ends := c.mods, c.takePending()
-	c.mods = nil
+// answer sends an answer in go-smtp's place.
+func (w *replyWriter) answer(r reply) error { return w.send([]byte(r.line() + "\r\n")) }
+
+// answerLast sends an answer, and closes if that succeeds.
+func (w *replyWriter) answerLast(r reply) error {
+	w.last = true
+	return w.answer(r)
+}
+
+// farewell sends an answer, and closes in any case.
+func (w *replyWriter) farewell(r reply) {
+	_ = w.answerLast(r)
+	w.link.drop()
+}
+
+// send sends one whole answer. If more commands have arrived, it may wait for their answers, unless it ends a row or the
+// connection, or a rule changes it.
+func (w *replyWriter) send(whole []byte) error {
+	changes, waited := w.faults.takeChanges()
+	ends := w.recorder.takePending()
+	closes := w.last || w.faults.closeAfter
 	first := firstLine(whole)
-	c.tell(ledger.LineServer, first)
-	if isError := first >= "4"; isError && c.mails == 0 && c.refused == "" {
-		c.refused = first
-	}
+	w.dialogue.tell(ledger.LineServer, first)
+	w.recorder.noteAnswer(first)
 	if len(ends) > 0 {
-		gone := c.waited && c.peerGone()
+		gone := waited && w.link.peerGone()
 		for _, e := range ends {
-			e.before(first, willBeWhole(mods), gone)
+			e.before(first, willBeWhole(changes), gone)
 		}
 	}
-	c.waited = false
-	if len(ends) == 0 && len(mods) == 0 && !c.closeAfter && c.moreCommands() {
-		c.out = append(c.out, whole...)
+	if mayWait := len(ends) == 0 && len(changes) == 0 && !closes; mayWait && w.link.moreCommands() {
+		w.link.queue(whole)
 		return nil
 	}
-	written, err := c.deliver(whole, mods)
+	written, err := w.deliver(whole, changes)
 	if len(ends) > 0 {
-		c.replied(ends, written)
+		w.replied(ends, written)
 	}
-	if err == nil && c.closeAfter {
-		c.kill(false)
+	if err == nil && closes {
+		w.link.drop()
 	}
 	return err
 }
 
 // replied asks the rules of the stage after the final answer, then ends the
 // rows, then injects the faults: a row is ended before a hold that follows.
-func (c *conn) replied(ends []*rowEnd, written bool) {
-	now := c.srv.Now()
-	tx := ends[0].tx
-	if !written || !ends[0].final || c.srv.engine.QuietFor(tx.rcpts...) {
-		for _, e := range ends {
-			e.after(now, written)
-		}
-		return
+func (w *replyWriter) replied(ends []*rowEnd, written bool) {
+	now := w.now()
+	t := ends[0].tx
+	var faults []script.Fault
+	if written && ends[0].final {
+		faults = w.faults.decide(t, StageReplied)
 	}
-	ev := c.txEvent(tx, StageReplied)
-	faults := c.srv.engine.Decide(ev)
-	for _, s := range faults {
-		tx.note(ev, s)
+	for _, fault := range faults {
+		t.note(t.event(StageReplied), fault)
 	}
 	for _, e := range ends {
 		e.after(now, written)
 	}
-	c.injectAll(ev, faults)
+	if len(faults) > 0 {
+		w.faults.inject(t.event(StageReplied), faults)
+	}
 }
 
 func firstLine(whole []byte) string {
@@ -80,9 +92,9 @@ func firstLine(whole []byte) string {
 }
 
 // willBeWhole is false when the answer will not leave as it is.
-func willBeWhole(mods []script.Action) bool {
-	for _, m := range mods {
-		switch m.Kind {
+func willBeWhole(changes []script.Action) bool {
+	for _, change := range changes {
+		switch change.Kind {
 		case script.Swallow, script.Cut, script.Garbage:
 			return false
 		}
@@ -92,46 +104,46 @@ func willBeWhole(mods []script.Action) bool {
 
 // deliver writes the answer under its changes. written says whether all of it
 // was handed to the socket.
-func (c *conn) deliver(whole []byte, mods []script.Action) (written bool, err error) {
+func (w *replyWriter) deliver(whole []byte, changes []script.Action) (written bool, err error) {
 	var drip time.Duration
-	for _, m := range mods {
-		switch m.Kind {
+	for _, change := range changes {
+		switch change.Kind {
 		case script.Swallow:
-			return false, c.flush()
+			return false, w.link.flush()
 		case script.Cut:
 			n := len(whole) / 2
-			if m.Bytes > 0 {
-				n = int(min(m.Bytes, int64(len(whole))))
+			if change.Bytes > 0 {
+				n = int(min(change.Bytes, int64(len(whole))))
 			}
-			_ = c.write(whole[:n])
-			c.kill(false)
+			_ = w.link.write(whole[:n])
+			w.link.drop()
 			return false, net.ErrClosed
 		case script.Garbage:
-			return false, c.write(garbage(m))
+			return false, w.link.write(garbage(change))
 		case script.Drip:
-			drip = m.For.Or(100 * time.Millisecond)
+			drip = change.For.Or(100 * time.Millisecond)
 		case Mismatch:
 			whole = mismatched(whole)
 		case Disagree:
 			whole = disagreeing(whole)
 		case StripCaps:
-			whole = stripped(whole, m.Strip)
+			whole = stripped(whole, change.Strip)
 		}
 	}
 	if drip > 0 {
-		err = c.drip(whole, drip)
+		err = w.drip(whole, drip)
 	} else {
-		err = c.write(whole)
+		err = w.link.write(whole)
 	}
 	return err == nil, err
 }
 
-func (c *conn) drip(b []byte, step time.Duration) error {
+func (w *replyWriter) drip(b []byte, step time.Duration) error {
 	for i := range b {
-		if i > 0 && !c.wait(step) {
+		if i > 0 && !w.faults.wait(step) {
 			return net.ErrClosed
 		}
-		if err := c.write(b[i : i+1]); err != nil {
+		if err := w.link.write(b[i : i+1]); err != nil {
 			return err
 		}
 	}

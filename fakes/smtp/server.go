@@ -239,15 +239,14 @@ type Server struct {
 	served chan error
 	http   *control.Side // nil without a control API
 
-	bounces *bounces.Poster
+	bounces          *bounces.Poster
+	limit            *connectionLimit
+	failedHandshakes failedHandshakes
 
 	mu       sync.Mutex
 	closing  bool
-	admitted int     // connections within the limit
-	waiting  []*conn // for a place within it, the oldest first
 	nextConn int64
 	conns    map[*conn]struct{}
-	failed   []FailedHandshake
 }
 
 // Start listens and serves until Close.
@@ -268,6 +267,7 @@ func Start(opt Options) (*Server, error) {
 		mails:  newMailStore(opt.KeepBodies),
 		files:  files,
 		served: make(chan error, 1+len(opt.More)),
+		limit:  &connectionLimit{max: opt.MaxConnections, queues: opt.OverLimit == overLimitSilence},
 		conns:  map[*conn]struct{}{},
 	}
 	if all := shared.Of(opt.Shared); all != nil {
@@ -362,7 +362,7 @@ func (s *Server) Close() error {
 
 	httpErr := s.http.Close()
 	for _, c := range open {
-		c.kill(false)
+		c.link.drop()
 	}
 	s.holds.Close()
 	s.pauses.Close()
@@ -387,9 +387,9 @@ func (s *Server) enter(c *conn) bool {
 		return false
 	}
 	s.nextConn++
-	c.id = cmp.Or(sharedID, s.nextConn)
+	c.peer.session = cmp.Or(sharedID, s.nextConn)
 	s.conns[c] = struct{}{}
-	s.admit(c)
+	s.limit.join(&c.place)
 	return true
 }
 
@@ -399,7 +399,7 @@ func (s *Server) leave(c *conn) bool {
 	defer s.mu.Unlock()
 	_, was := s.conns[c]
 	delete(s.conns, c)
-	s.release(c)
+	s.limit.leave(&c.place)
 	return was
 }
 
@@ -408,8 +408,8 @@ func (s *Server) Unread(session int64) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		if c.id == session {
-			return socket.Unread(c.tcp)
+		if c.peer.session == session {
+			return socket.Unread(c.link.tcp)
 		}
 	}
 	return 0

@@ -9,7 +9,6 @@ import (
 	"io"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/emersion/go-sasl"
 	gosmtp "github.com/emersion/go-smtp"
@@ -17,10 +16,16 @@ import (
 	"mailproof/fakes/ledger"
 )
 
-// session is what go-smtp calls for one connection.
+// session is what go-smtp calls for one connection. It decides about the sender and the recipients, and stores the email.
 type session struct {
-	c    *conn
-	tx   *tx    // guarded by c.mu
+	srv      *Server
+	peer     *peer
+	sequence *sequence
+	dialogue *dialogue
+	recorder *recorder
+	faults   *injector
+	body     *bodyReader
+
 	user string // who has logged in
 }
 
@@ -29,38 +34,31 @@ func (s *Server) newSession(gc *gosmtp.Conn) (gosmtp.Session, error) {
 	if !ok {
 		return nil, errors.New("connection did not come through the listener")
 	}
-	sess := &session{c: c}
-	c.mu.Lock()
-	c.session = sess
-	c.mu.Unlock()
-	return sess, nil
+	return &session{
+		srv: s, peer: &c.peer, sequence: &c.sequence, dialogue: &c.dialogue,
+		recorder: &c.recorder, faults: &c.faults, body: &c.body,
+	}, nil
 }
 
 // Mail begins a transaction: from here on the ledger has a row.
 func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
 	if from == "" {
-		from = s.c.sender
+		from = s.sequence.sender
 	}
-	if badDomain(from, s.c.lenient()) {
+	if badDomain(from, s.srv.opt.lenient()) {
 		return badAddress.smtpError()
 	}
-	c := s.c
-	if full := c.srv.ledger.Full(); full != "" {
+	if full := s.srv.ledger.Full(); full != "" {
 		return reply{452, "4.3.1", full}.smtpError()
 	}
-	c.mails++
-	t := &tx{c: c, sender: from, from: s.c.srv.Now()}
-	t.newRow("")
-	c.mu.Lock()
-	s.tx = t
-	c.mu.Unlock()
-	if c.quietFor() {
+	t := s.recorder.begin(from)
+	if s.faults.quietFor() {
 		return nil
 	}
-	ev := c.event(StageMail)
+	ev := s.peer.event(StageMail)
 	ev.Sender, ev.BeginsEmail = from, true
-	ev.Nth = c.mails // so that each email of a connection has its own draw
-	err := s.refuse(t, t.list(), c.at(ev))
+	ev.Nth = s.peer.mails // so that each email of a connection has its own draw
+	err := s.refuse(t, t.list(), s.faults.at(ev))
 	if err != nil {
 		s.Reset()
 	}
@@ -71,18 +69,11 @@ func (s *session) Mail(from string, _ *gosmtp.MailOptions) error {
 func (s *session) refuse(t *tx, rows []*row, out outcome) error {
 	switch {
 	case out.gone:
-		return &gosmtp.SMTPError{Code: 421, EnhancedCode: gosmtp.EnhancedCode{4, 3, 2}, Message: "closing"}
+		return errGone
 	case out.answer == nil:
 		return nil
 	}
-	s.c.mu.Lock()
-	for _, r := range rows {
-		s.c.pending = append(s.c.pending, &rowEnd{tx: t, row: r})
-	}
-	s.c.mu.Unlock()
-	for _, r := range rows {
-		t.drop(r)
-	}
+	s.recorder.refuse(t, rows...)
 	return out.answer.smtpError()
 }
 
@@ -91,31 +82,30 @@ func (s *session) Rcpt(to string, _ *gosmtp.RcptOptions) error {
 	if badDomain(to, false) {
 		return badAddress.smtpError()
 	}
-	c := s.c
-	t := c.tx()
-	if full := c.srv.ledger.Full(); full != "" && t.nRcpt > 0 { // the first one has its row since MAIL
+	t := s.recorder.current()
+	if full := s.srv.ledger.Full(); full != "" && t.nRcpt > 0 { // the first one has its row since MAIL
 		return reply{452, "4.3.1", full}.smtpError()
 	}
 	t.nRcpt++
 	if len(t.rcpts) > 0 {
-		t.again() // a refused DATA has ended their rows
+		s.recorder.reopen(t) // a refused DATA has ended their rows
 	}
-	r := t.newRow(to)
-	if err := c.srv.engine.CheckAddress(to); err != nil {
+	r := t.newRow(s.srv.ledger, to)
+	if err := s.srv.engine.CheckAddress(to); err != nil {
 		return s.refuse(t, []*row{r}, outcome{answer: &reply{553, "5.1.3", err.Error()}})
 	}
-	nth := c.srv.engine.CountAttempt("rcpt:" + to)
+	nth := s.srv.engine.CountAttempt("rcpt:" + to)
 	if t.nth == 0 {
 		t.subject, t.nth = to, nth
 	}
-	if c.quietFor(to) {
+	if s.faults.quietFor(to) {
 		t.rcpts = append(t.rcpts, to)
 		return nil
 	}
-	ev := c.event(StageRcpt)
+	ev := s.peer.event(StageRcpt)
 	ev.Sender, ev.Recipients, ev.RecipientNo, ev.Subject, ev.Nth = t.sender, []string{to}, t.nRcpt, to, nth
-	ev.ClientIP = c.clientIP()
-	if err := s.refuse(t, []*row{r}, c.at(ev)); err != nil {
+	ev.ClientIP = s.peer.ip()
+	if err := s.refuse(t, []*row{r}, s.faults.at(ev)); err != nil {
 		return err
 	}
 	t.rcpts = append(t.rcpts, to)
@@ -124,32 +114,32 @@ func (s *session) Rcpt(to string, _ *gosmtp.RcptOptions) error {
 
 // Data reads an email up to its end and decides what becomes of it.
 func (s *session) Data(r io.Reader) error {
-	t := s.c.tx()
+	t := s.recorder.current()
 	if t == nil {
 		return &gosmtp.SMTPError{Code: 503, EnhancedCode: gosmtp.EnhancedCode{5, 5, 1}, Message: "MAIL first"}
 	}
-	t.spool = s.c.srv.files.spool()
+	t.spool = s.srv.files.spool()
 	defer t.spool.close()
-	defer func() { s.c.srv.mails.arrived(t.head) }()
+	defer func() { s.srv.mails.arrived(t.head) }()
 	if _, chunked := r.(*io.PipeReader); !chunked { // BDAT runs in another goroutine
-		r = &dataBody{s.c, s.c.srv.opt.MaxMessageBytes}
+		r = &dataBody{s.body, s.srv.opt.MaxMessageBytes}
 	}
-	hash, size, err := s.body(t, r)
+	hash, size, err := s.readEmail(t, r)
 	if err != nil {
 		return s.bodyFailed(t, err)
 	}
-	if onBody := s.c.srv.opt.OnBody; onBody != nil && int64(len(t.head)) == size {
+	if onBody := s.srv.opt.OnBody; onBody != nil && int64(len(t.head)) == size {
 		onBody(hash, t.head)
 	}
-	now := s.c.srv.Now()
+	now := s.srv.Now()
 	t.dotAt, t.size = now, size
-	s.c.tell(ledger.LineClient, "(an email of "+strconv.FormatInt(size, 10)+" bytes)")
+	s.dialogue.tell(ledger.LineClient, "(an email of "+strconv.FormatInt(size, 10)+" bytes)")
 	t.update(func(a *Attempt) {
 		a.Stage, a.DotAt = string(StageDot), now
 		a.Key, a.MessageID, a.Subject = t.key, t.messageID, t.title
 		a.BodyHash, a.Size = hash, size
 	})
-	t.tellAttempts()
+	t.tellAttempts(s.srv.opt.OnAttempt)
 	return s.settle(t)
 }
 
@@ -157,9 +147,9 @@ var errGone = &gosmtp.SMTPError{Code: 421, EnhancedCode: gosmtp.EnhancedCode{4, 
 
 // settle runs the stages after the dot: before the store, after it.
 func (s *session) settle(t *tx) error {
-	c := s.c
-	t.subject, t.nth = t.identity(), c.srv.engine.CountAttempt("mail:"+t.identity())
-	out := c.atTx(t, StageDot)
+	t.subject = t.identity()
+	t.nth = s.srv.engine.CountAttempt("mail:" + t.subject)
+	out := s.faults.atTx(t, StageDot)
 	if out.gone {
 		return errGone
 	}
@@ -167,9 +157,9 @@ func (s *session) settle(t *tx) error {
 		return s.final(t, *out.answer)
 	}
 	answer := s.store(t)
-	t.tellAttempts()
-	c.srv.engine.Stored(c.id)
-	out = c.atTx(t, StageStored)
+	t.tellAttempts(s.srv.opt.OnAttempt)
+	s.srv.engine.Stored(s.peer.session)
+	out = s.faults.atTx(t, StageStored)
 	if out.gone {
 		return errGone
 	}
@@ -181,54 +171,47 @@ func (s *session) settle(t *tx) error {
 
 // store keeps the email for each recipient.
 func (s *session) store(t *tx) reply {
-	c := s.c
 	dedup := ""
-	switch c.srv.opt.Mode {
+	switch s.srv.opt.Mode {
 	case DedupByKey:
 		dedup = t.key
 	case DedupByMessageID:
 		dedup = t.messageID
 	}
 	now := t.dotAt
-	if c.waited {
-		now = s.c.srv.Now()
+	if s.faults.waited {
+		now = s.srv.Now()
 	}
 	kept := &keptMail{data: t.head, size: t.size}
-	if len(kept.data) > c.srv.opt.KeepBody {
-		kept.data = bytes.Clone(kept.data[:c.srv.opt.KeepBody])
+	if len(kept.data) > s.srv.opt.KeepBody {
+		kept.data = bytes.Clone(kept.data[:s.srv.opt.KeepBody])
 	}
 	var stored []*ledger.Row
 	for _, r := range t.list() {
 		if ok, _ := r.Store(dedup, now); !ok {
 			continue
 		}
-		c.srv.mails.put(r.ID(), kept)
+		s.srv.mails.put(r.ID(), kept)
 		t.spool.keep(r.ID())
 		stored = append(stored, r.Row)
-		c.lifecycle(t, r)
+		s.srv.lifecycle(t, r)
 	}
 	t.update(func(a *Attempt) { a.Stage = string(StageStored) })
 	if len(stored) == 0 {
 		return reply{250, "2.0.0", "Ok: duplicate of an earlier mail"}
 	}
-	mails := c.srv.mails
-	c.srv.ledger.AddMessageAs(s.user, stored, t.size, func() { mails.remove(kept) })
+	mails := s.srv.mails
+	s.srv.ledger.AddMessageAs(s.user, stored, t.size, func() { mails.remove(kept) })
 	queueID := strconv.FormatInt(stored[0].ID(), 10)
-	if c.srv.opt.QueueID != nil {
-		queueID = c.srv.opt.QueueID(c.id)
+	if s.srv.opt.QueueID != nil {
+		queueID = s.srv.opt.QueueID(s.peer.session)
 	}
 	return reply{250, "2.0.0", "Ok: queued as " + queueID}
 }
 
 // final hands the answer to the dot to go-smtp; sending it ends the rows.
 func (s *session) final(t *tx, r reply) error {
-	s.c.srv.engine.EndEmail(s.c.id)
-	rows := t.list()
-	s.c.mu.Lock()
-	for _, x := range rows {
-		s.c.pending = append(s.c.pending, &rowEnd{tx: t, row: x, final: true})
-	}
-	s.c.mu.Unlock()
+	s.recorder.conclude(t)
 	return r.smtpError()
 }
 
@@ -244,8 +227,8 @@ func (s *session) bodyFailed(t *tx, err error) error {
 	return s.final(t, reply{451, "4.4.2", "Connection lost before the end of the email"})
 }
 
-// body reads the email: hash and size of all of it, the kept beginning.
-func (s *session) body(t *tx, r io.Reader) (sum string, size int64, err error) {
+// readEmail reads the email: hash and size of all of it, the kept beginning.
+func (s *session) readEmail(t *tx, r io.Reader) (sum string, size int64, err error) {
 	h := sha256.New()
 	b := bodies.Get().(*[]byte)
 	defer bodies.Put(b)
@@ -253,16 +236,16 @@ func (s *session) body(t *tx, r io.Reader) (sum string, size int64, err error) {
 		n, err := r.Read(*b)
 		h.Write((*b)[:n])
 		t.spool.write((*b)[:n])
-		if onContent := s.c.srv.opt.OnContent; onContent != nil && n > 0 {
-			onContent(s.c.id, (*b)[:n])
+		if onContent := s.srv.opt.OnContent; onContent != nil && n > 0 {
+			onContent(s.peer.session, (*b)[:n])
 		}
 		// After a piece for which there was no room, no further one is kept.
-		if room := max(s.c.srv.opt.KeepBody, headLimit) - len(t.head); room > 0 && int64(len(t.head)) == size {
-			t.head = s.c.srv.mails.grow(t.head, (*b)[:min(room, n)])
+		if room := max(s.srv.opt.KeepBody, headLimit) - len(t.head); room > 0 && int64(len(t.head)) == size {
+			t.head = s.srv.mails.grow(t.head, (*b)[:min(room, n)])
 		}
 		size += int64(n)
 		if err == io.EOF {
-			t.readHeaders(s.c.srv.opt.KeyHeader)
+			t.readHeaders(&s.srv.opt)
 			return hex.EncodeToString(h.Sum(nil)), size, nil
 		}
 		if err != nil {
@@ -273,22 +256,15 @@ func (s *session) body(t *tx, r io.Reader) (sum string, size int64, err error) {
 
 // Reset ends the transaction: RSET, EHLO, a refused MAIL, or the regular end.
 func (s *session) Reset() {
-	s.c.mu.Lock()
-	t := s.tx
-	s.tx = nil
-	s.c.mu.Unlock()
-	s.c.began, s.c.chunks = time.Time{}, noChunk
-	s.c.srv.engine.EndEmail(s.c.id)
-	if t != nil {
-		t.finish(s.c.srv.Now(), nil)
-	}
+	s.sequence.chunks = noChunk
+	s.recorder.reset()
 }
 
 // Logout does nothing: the connection ends the rows itself.
 func (s *session) Logout() error { return nil }
 
 func (s *session) AuthMechanisms() []string {
-	if s.c.srv.opt.Token != nil {
+	if s.srv.opt.Token != nil {
 		return []string{sasl.Plain, sasl.Login, xoauth2}
 	}
 	return []string{sasl.Plain, sasl.Login}
@@ -302,7 +278,7 @@ func (s *session) Auth(mech string) (sasl.Server, error) {
 	case sasl.Login:
 		return &loginServer{check: s.authenticate}, nil
 	case xoauth2:
-		if valid := s.c.srv.opt.Token; valid != nil {
+		if valid := s.srv.opt.Token; valid != nil {
 			return &tokenServer{valid: valid}, nil
 		}
 	}
@@ -310,8 +286,8 @@ func (s *session) Auth(mech string) (sasl.Server, error) {
 }
 
 func (s *session) authenticate(user, pass string) error {
-	users := s.c.srv.opt.Users
-	if want, ok := users[user]; users == nil || (ok && s.c.passwordMatches(want, pass)) {
+	users := s.srv.opt.Users
+	if want, ok := users[user]; users == nil || (ok && s.srv.opt.passwordMatches(want, pass)) {
 		s.user = user
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 
 // tx is one mail transaction, from MAIL on.
 type tx struct {
-	c       *conn
+	peer    *peer
 	sender  string
 	from    int64
 	rcpts   []string // accepted ones
@@ -131,7 +131,7 @@ func (t *tx) note(ev script.Event, st script.Fault) {
 }
 
 // newRow opens a row for a recipient, or gives the email's first row its name.
-func (t *tx) newRow(recipient string) *row {
+func (t *tx) newRow(l *ledger.Ledger, recipient string) *row {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.rows) == 1 && t.rows[0].recipient == "" {
@@ -144,8 +144,8 @@ func (t *tx) newRow(recipient string) *row {
 	if recipient == "" {
 		stage = StageMail
 	}
-	r := &row{recipient: recipient, Row: t.c.srv.ledger.Begin(Attempt{
-		Transport: "smtp", Session: t.c.id, Client: t.c.client, Peer: t.c.clientIP(), Sender: t.sender,
+	r := &row{recipient: recipient, Row: l.Begin(Attempt{
+		Transport: "smtp", Session: t.peer.session, Client: t.peer.name, Peer: t.peer.ip(), Sender: t.sender,
 		Recipient: recipient, From: t.from, Stage: string(stage),
 	})}
 	t.rows = append(t.rows, r)
@@ -159,16 +159,42 @@ func (t *tx) drop(r *row) {
 	t.rows = slices.DeleteFunc(t.rows, func(x *row) bool { return x == r })
 }
 
-func (c *conn) txEvent(tx *tx, stage Stage) script.Event {
-	ev := c.event(stage)
-	ev.Sender, ev.Recipients = tx.sender, tx.rcpts
-	ev.Subject, ev.Nth = tx.subject, tx.nth
+// takeRows takes all rows out of the email.
+func (t *tx) takeRows() []*row {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	rows := t.rows
+	t.rows = nil
+	return rows
+}
+
+// event is what the rules learn at a stage of the email.
+func (t *tx) event(stage Stage) script.Event {
+	ev := t.peer.event(stage)
+	ev.Sender = t.sender
+	ev.Recipients = t.rcpts
+	ev.Subject = t.subject
+	ev.Nth = t.nth
 	switch stage {
 	case StageDot, StageStored, StageReplied, StageLifecycle:
 		// Before the dot another goroutine may still write these (BDAT).
-		ev.Key, ev.MessageID, ev.Header = tx.key, tx.messageID, tx.header
+		ev.Key = t.key
+		ev.MessageID = t.messageID
+		ev.Header = t.header
 	}
 	return ev
+}
+
+// tellAttempts passes the rows to [Options.OnAttempt], without holding a lock.
+func (t *tx) tellAttempts(onAttempt func(Attempt)) {
+	if onAttempt == nil {
+		return
+	}
+	var rows []Attempt
+	t.update(func(a *Attempt) { rows = append(rows, *a) })
+	for _, a := range rows {
+		onAttempt(a)
+	}
 }
 
 // identity is what attempts of an email are counted by. A sender may make a new Message-ID for each.
@@ -179,10 +205,10 @@ func (t *tx) identity() string {
 	return strings.Join(t.rcpts, ",") + ": " + t.title
 }
 
-func (t *tx) readHeaders(keyHeader string) {
-	found := headers(t.head, keyHeader, "Message-ID", "Subject")
+func (t *tx) readHeaders(opt *Options) {
+	found := headers(t.head, opt.KeyHeader, "Message-ID", "Subject")
 	t.key, t.messageID, t.title = ledger.Clip(found[0].first()), ledger.Clip(found[1].first()), ledger.Clip(found[2].first())
-	if t.key == "" && t.c.srv.opt.KeyFromMessageID {
+	if t.key == "" && opt.KeyFromMessageID {
 		t.key = t.messageID
 	}
 }
