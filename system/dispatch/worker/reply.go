@@ -11,8 +11,8 @@ import (
 	"mailproof/system/dispatch/budget"
 	"mailproof/system/dispatch/failover"
 	"mailproof/system/dispatch/scheduler"
-	"mailproof/system/mail"
-	"mailproof/system/mail/smtpreply"
+	"mailproof/system/provider"
+	"mailproof/system/provider/smtpreply"
 )
 
 const (
@@ -27,11 +27,11 @@ const (
 // from this reply and earlier replies: the cost of a refusal, and any alert.
 func (w *Worker) reportReply(c *claimed, res *result) {
 	w.weighAtBackup(c, res)
-	f, _ := mail.FailureOf(res.err)
+	f, _ := provider.FailureOf(res.err)
 	reply := scheduler.Reply{
-		Result: resultFor(res.kind, f), Cause: res.err, ServerTime: res.took, RetryAfter: f.RetryAfter,
-		Refused: res.outcome == transient || res.outcome == senderRejected, Costs: !res.refusal.Free,
-		MayPassSome: f.Limit == mail.LimitQuota || f.Inferred, BackupRejected: res.refusal.BackupRejected,
+		Result: res.kind, Cause: res.err, ServerTime: res.took, RetryAfter: f.RetryAfter,
+		Refused: res.outcome() == transient || res.outcome() == senderRejected, Costs: !res.refusal.Free,
+		MayPassSome: f.Limit == provider.LimitQuota || f.Inferred, BackupRejected: res.refusal.BackupRejected,
 	}
 	var record scheduler.Record
 	w.dispatcher.step(func() {
@@ -41,32 +41,32 @@ func (w *Worker) reportReply(c *claimed, res *result) {
 	if reply.Refused {
 		c.applyRecord(record, res)
 	}
-	concernsOthers := res.kind == loginRejected || record.Recipients > 1 || record.Refusals >= alertAlone
+	concernsOthers := res.kind.ConcernsEverybody() || record.Recipients > 1 || record.Refusals >= alertAlone
 	switch {
-	case res.outcome == senderRejected && (f.Inferred || (record.Strikes == 0 && concernsOthers)):
+	case res.outcome() == senderRejected && (f.Inferred || (record.Strikes == 0 && concernsOthers)):
 		res.alert = alerts.SenderRejected
-	case record.HasPausedLong && (res.kind == outage || res.kind == lostReply):
+	case record.HasPausedLong && (res.kind == provider.Unavailable || res.kind == provider.Lost):
 		res.alert = alerts.MailServerUnavailable
 	}
 }
 
 func (w *Worker) replyForBudget(c *claimed, res result, record scheduler.Record) budget.Reply {
-	if res.outcome == accepted || res.outcome == ambiguous {
-		return budget.Reply{Kind: meanings[res.kind].budget, Segments: res.segments, Again: record.Refusals > 0}
+	if res.kind.MayHaveArrived() {
+		return budget.Reply{Result: res.kind, Segments: res.segments, Again: record.Refusals > 0}
 	}
-	if res.kind != throttle {
-		return budget.Reply{Kind: meanings[res.kind].budget}
+	if !res.kind.IsLimit() {
+		return budget.Reply{Result: res.kind}
 	}
 	w.cfg.Metrics.Throttled(c.row.Type.Lane())
-	f, _ := mail.FailureOf(res.err)
-	if f.Limit == mail.LimitConnections { // this throttle says nothing about the rate
+	if res.kind == provider.Crowded { // this says nothing about the rate
 		c.provider.Account.budget.ConnectionRefused(true, res.refusal.Err)
-		return budget.Reply{Kind: budget.Refused}
+		return budget.Reply{Result: res.kind}
 	}
-	if f.Stage == mail.StageResponse { // a 429 asks the whole client to wait (RFC 6585 section 4)
+	f, _ := provider.FailureOf(res.err)
+	if f.Stage == provider.StageResponse { // a 429 asks the whole client to wait (RFC 6585 section 4)
 		f.RetryAfter = cmp.Or(f.RetryAfter, w.cfg.Pause.First)
 	}
-	return budget.Reply{Kind: budget.Throttled, RetryAfter: f.RetryAfter, Text: res.refusal.Err, Again: record.Refusals > 1, Suspect: record.Strikes > 0}
+	return budget.Reply{Result: res.kind, RetryAfter: f.RetryAfter, Text: res.refusal.Err, Again: record.Refusals > 1, Suspect: record.Strikes > 0}
 }
 
 // applyRecord copies the scheduler's decision about a refusal into the result. The scheduler decides what a refusal
@@ -95,27 +95,24 @@ func (w *Worker) weighAtBackup(c *claimed, res *result) {
 		return
 	}
 	res.refusal.BackupRejected = rejectsForGood(*res, c.row.Recipient)
-	if res.refusal.BackupRejected && res.outcome == permanent {
-		res.outcome = transient
-	}
 	switch {
 	case w.router == nil:
 	case res.refusal.BackupRejected:
 		w.router.BackupRejected(res.err)
-	case res.kind == isAccepted:
+	case res.kind == provider.Accepted:
 		w.router.BackupAccepted()
 	}
 }
 
 // rejectsForGood reports that a provider will never accept the email, although its address may be good.
 func rejectsForGood(res result, recipient string) bool {
-	f, _ := mail.FailureOf(res.err)
+	f, _ := provider.FailureOf(res.err)
 	switch res.kind {
-	case permanentError:
+	case provider.Permanent:
 		reply := smtpreply.Reply{Code: f.Code, Enhanced: f.Enhanced, Text: fmt.Sprint(f.Err)}
 		return reply.Cause(recipient) != smtpreply.BadAddress && !reply.IsSuppressed(recipient)
-	case invalid: // the server lacks SMTPUTF8
-		return f.Stage == mail.StageMail
+	case provider.Invalid: // the server lacks SMTPUTF8
+		return f.Stage == provider.StageMail
 	}
 	return f.Inferred
 }
@@ -123,7 +120,7 @@ func rejectsForGood(res result, recipient string) bool {
 // reportBadAddress leaves the suppression to [Config.AddressRejected]. It runs before the outcome is recorded, because
 // a crash after that would lose the suppression. The email becomes DEAD even if AddressRejected fails.
 func (w *Worker) reportBadAddress(ctx context.Context, c *claimed, res *result) {
-	isBadAddress := res.outcome == permanent && res.refusal.HardBounce
+	isBadAddress := res.outcome() == permanent && res.refusal.HardBounce
 	if !isBadAddress || w.cfg.AddressRejected == nil {
 		return
 	}
