@@ -117,3 +117,10 @@ func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *Report) {
 		}
 	}
 }
+
+// metTrouble reports a claim that may have made its sender avoid a provider, although the email was sent under it.
+func (e *Evidence) metTrouble(c claim) bool {
+	atBackup := slices.ContainsFunc(c.attempts, func(a *evidence.Attempt) bool { return a.Backup })
+	affected := slices.ContainsFunc(c.attempts, func(a *evidence.Attempt) bool { return a.Fault != "" })
+	return e.hasBackup() && (affected || atBackup && e.faultOf(serverMail, overlaps(c.At, c.end)) != nil)
+}

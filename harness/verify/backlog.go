@@ -70,32 +70,3 @@ func fitsReadAhead(ahead []*evidence.TopicRecord) bool {
 	}
 	return used < 1
 }
-
-// passedBacklog reports an email whose row was stored before those of more than one batch of the events that
-// precede it in its partition. Within one batch, rows are stored in any order.
-func (e *Evidence) passedBacklog(m *Mail) bool {
-	own := m.firstRecord()
-	if own == nil || m.direct() || len(m.Transitions) == 0 { // a request may also have come by HTTP
-		return false
-	}
-	passed := 0
-	for i := range e.Final.Topic {
-		rec := &e.Final.Topic[i]
-		if rec.Partition == own.Partition && rec.Offset < own.Offset && e.storedAfter(rec, m.Transitions[0].Order) {
-			passed++
-		}
-	}
-	return passed > e.pollRecords()
-}
-
-// storedAfter reports a record whose effect on its email's row was committed after this commit.
-func (e *Evidence) storedAfter(rec *evidence.TopicRecord, order int64) bool {
-	m := e.Mails[rec.Key]
-	if m == nil {
-		return false
-	}
-	effect := slices.IndexFunc(m.Transitions, func(tr Transition) bool {
-		return !cancelRecord(rec) || isTrue(tr.New[e.Columns.Mails.CancelAsked]) || tr.To == stCancelled
-	})
-	return effect >= 0 && m.Transitions[effect].Order > order
-}

@@ -96,40 +96,6 @@ func (e *Evidence) turnAtPrimary(m *Mail) time.Duration {
 	return defaultTurn
 }
 
-// setting returns a variable of the sending service, or "" if it has its default.
-func (e *Evidence) setting(name string) string {
-	prefix := "NOTIFYD_"
-	if e.Meta.Params[evidence.ParamSystem] == Monolith {
-		prefix = "MONOLITHD_"
-	}
-	if e.Final == nil {
-		return ""
-	}
-	for _, s := range e.Final.Settings {
-		if s.Name == prefix+name {
-			return s.Value
-		}
-	}
-	return ""
-}
-
-// isDueAtOnce reports an email, other than marketing, that is due when its row is stored.
-func (m *Mail) isDueAtOnce() bool {
-	return m.Campaign == "" && !m.SMS() && m.SendAfter.IsZero() && len(m.Transitions) > 0 && !m.wasReplayed()
-}
-
-// firstTaken returns the first attempt that named the email and was not refused for now, or nil.
-func (m *Mail) firstTaken() *evidence.Attempt {
-	var first *evidence.Attempt
-	for _, a := range m.Attempts {
-		isTaken := !refused(a) || failedPermanently(a)
-		if isTaken && (first == nil || a.From < first.From) {
-			first = a
-		}
-	}
-	return first
-}
-
 // acceptances returns when the primary or the backup accepted each email that is no marketing, in order.
 func (e *Evidence) acceptances(byBackup bool) (times []int64) {
 	for i := range e.Attempts {

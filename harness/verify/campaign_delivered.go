@@ -32,5 +32,3 @@ var campaignDelivered = Check{
 		}
 	},
 }
-
-func isMarketing(m *Mail) bool { return m.Campaign != "" }

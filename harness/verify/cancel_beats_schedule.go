@@ -68,17 +68,25 @@ func (e *Evidence) cancelCountsFrom(m *Mail) (at int64, how string) {
 	return inKafka, "was in Kafka"
 }
 
-// releaseDelay is how long after its send_after the message may wait for Kafka, and then for a backlog of events.
-func (e *Evidence) releaseDelay(m *Mail) time.Duration {
-	if e.Meta.Params[evidence.ParamAwaitsEvents] == "" || m.terms.Urgent || m.Campaign != "" {
-		return 0
+// noticedOutage is the length from which notifyd must notice an outage: 5 s, and the time to begin and end a fault.
+const noticedOutage = 7 * time.Second
+
+// heldByOutageAlone reports that a cancellation with this answer met a dead or silent Kafka, that nothing else kept it
+// from Kafka, and that no process was stopped, started or paused from the outage to the claim.
+func (e *Evidence) heldByOutageAlone(answered, inKafka, claimed int64) bool {
+	outage := e.installed(func(f *evidence.Fault) bool {
+		isForAll := silencesKafka(f.Harm) && len(f.Processes) == 0
+		isNoticed := f.End-f.Start >= int64(noticedOutage)
+		return isForAll && isNoticed && f.Start <= answered && answered <= f.End+int64(serverRecovery[serverTopic])
+	})
+	if outage == nil {
+		return false
 	}
-	due := e.Monotonic(m.SendAfter)
-	reading := due
-	for _, held := range e.heldForKafka() {
-		if held.from <= due && due < held.to {
-			reading = held.to
+	for _, server := range []evidence.Server{serverDatabase, serverTopic} {
+		inOutbox := overlaps(answered-int64(serverRecovery[server]), min(inKafka, claimed))
+		if e.faultOf(server, func(f *evidence.Fault) bool { return f != outage && inOutbox(f) }) != nil {
+			return false
 		}
 	}
-	return time.Duration(reading-due) + timeToStore(len(e.path().backlog.at(reading)))
+	return e.allRan(outage.Start, claimed)
 }

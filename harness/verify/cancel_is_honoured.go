@@ -68,16 +68,6 @@ func checkCancelSeen(e *Evidence, m *Mail, r *Report) {
 	}
 }
 
-// cancelAcknowledged returns the first cancel that was acknowledged, nil if none was.
-func (m *Mail) cancelAcknowledged() *evidence.Op {
-	for _, o := range m.Ops {
-		if o.Name == "cancel" && o.Outcome == evidence.OpOK {
-			return o
-		}
-	}
-	return nil
-}
-
 // checkLateClaims finds an email that was claimed long after its cancellation was acknowledged.
 // The time counts from the row's creation at the earliest, because the cancellation follows the
 // confirmation on the topic.
@@ -120,26 +110,46 @@ func checkOvertaken(m *Mail, r *Report) {
 	}
 }
 
-// Overtaken reports whether the email's first record on the topic is its cancellation.
-func (m *Mail) Overtaken() bool {
-	first := m.firstRecord()
-	byHTTP := slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return asks(o) && o.Terms.Way == evidence.ByHTTP })
-	return first != nil && cancelRecord(first) && !byHTTP
-}
-
-// firstRecord is nil if the email has no record on the topic, or records in different partitions:
-// those have no order.
-func (m *Mail) firstRecord() (first *evidence.TopicRecord) {
-	for _, rec := range m.Topic {
-		if first != nil && rec.Partition != first.Partition {
-			return nil
-		}
-		if first == nil || rec.Offset < first.Offset {
-			first = rec
+// checkInTime finds a claim after the receipt of the email's cancellation.
+func checkInTime(e *Evidence, m *Mail, got receipt, r *Report) {
+	r.Looked(1)
+	for i := range m.Transitions {
+		if tr := &m.Transitions[i]; tr.claim && tr.Order > got.order {
+			r.Slowed(e.piledUp(got.later), m.Key, "claimed (commit %d), although %s (commit %d)", tr.Order, got.how, got.order)
+			return
 		}
 	}
-	return first
 }
 
-// isTrue reads a boolean as Postgres prints it.
-func isTrue(text string) bool { return text == "true" || text == "t" }
+// piledUp returns the span in which slowness can have left the backlog that the email has passed. It is zero if the
+// email passed none.
+func (e *Evidence) piledUp(m *Mail) evidence.Span {
+	if m == nil || !e.passedBacklog(m) {
+		return evidence.Span{}
+	}
+	return between(e.Start, m.Transitions[0].At)
+}
+
+// checkUnstored finds a claim after the receipt of a cancellation that may have left no commit.
+func checkUnstored(e *Evidence, m *Mail, r *Report) {
+	since, how := e.unstoredReceipt(m)
+	if how == "" {
+		return
+	}
+	r.Looked(1)
+	for i := range m.Transitions {
+		if tr := &m.Transitions[i]; tr.claim && e.began(tr) > since {
+			r.Slowed(e.heldInMemory(m, tr), m.Key, "claimed (commit %d), although %s", tr.Order, how)
+			return
+		}
+	}
+}
+
+// heldInMemory returns the span in which a rebalance can have taken a cancellation from the consumer that had read it.
+// It is zero for one that came by HTTP or SQL.
+func (e *Evidence) heldInMemory(m *Mail, claim *Transition) evidence.Span {
+	if cancel := m.cancelAcknowledged(); cancel != nil && cancel.Terms.Way.IsAnswered() {
+		return evidence.Span{}
+	}
+	return between(e.Lifetime(m.Key).From, claim.At)
+}

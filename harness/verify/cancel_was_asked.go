@@ -2,7 +2,6 @@ package verify
 
 import (
 	"math"
-	"strings"
 
 	"mailproof/harness/evidence"
 )
@@ -52,25 +51,3 @@ func (e *Evidence) cancelAskedAt(m *Mail, cancels map[string][]*evidence.Op) int
 	}
 	return asked
 }
-
-// firstCancel is when the email, or its campaign, was first cancelled: by a call, or by a record
-// that the harness put on the topic. It is math.MaxInt64 if it never was.
-func (m *Mail) firstCancel() int64 {
-	first := int64(math.MaxInt64)
-	if m.reminds != nil {
-		first = m.reminds.firstCancel()
-	}
-	for _, o := range m.Ops {
-		if withdraws(o) {
-			first = min(first, o.Call)
-		}
-	}
-	for _, rec := range m.Topic {
-		if cancelRecord(rec) && rec.Producer != "" {
-			first = min(first, rec.At)
-		}
-	}
-	return first
-}
-
-func cancelRecord(rec *evidence.TopicRecord) bool { return strings.HasSuffix(rec.Type, "Cancelled") }

@@ -1,11 +1,6 @@
 package verify
 
-import (
-	"fmt"
-	"time"
-
-	"mailproof/harness/evidence"
-)
+import "mailproof/harness/evidence"
 
 // Columns names the tables and columns that the checks read in the write-ahead log. The checks
 // know nothing else about a schema. An empty name means that the system has no such column, and
@@ -71,14 +66,4 @@ func DefaultColumns() Columns {
 		Outbox: "public.outbox", OutboxEvent: "event_id", OutboxPublished: "published_at",
 		Orders: OrderColumns{Table: "public.bookings", ID: "id", Status: "status", Confirmed: "CONFIRMED", Generation: "generation"},
 	}
-}
-
-// parsePGTime reads a timestamptz as Postgres prints it.
-func parsePGTime(text string) (time.Time, error) {
-	for _, layout := range []string{"2006-01-02 15:04:05.999999999-07", "2006-01-02 15:04:05.999999999-07:00", time.RFC3339Nano} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, fmt.Errorf("%q is not a timestamp with time zone", text)
 }

@@ -32,8 +32,3 @@ func (e *Evidence) brokenSince(since int64) bool {
 		return f.End > since && f.Effect != evidence.Input && !f.Breaks(serverMail) && !f.Breaks(evidence.SMSProvider)
 	})
 }
-
-// foundByOperator reports that an operator has, or may have, made the email SENT.
-func (m *Mail) foundByOperator() bool {
-	return slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return o.Name == evidence.OpFound })
-}

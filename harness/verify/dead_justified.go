@@ -1,12 +1,6 @@
 package verify
 
-import (
-	"net/mail"
-	"regexp"
-	"slices"
-
-	"mailproof/harness/evidence"
-)
+import "slices"
 
 var deadJustified = Check{
 	Name:      "dead-justified",
@@ -64,21 +58,6 @@ func checkDeath(e *Evidence, m *Mail, r *Report) {
 	}
 }
 
-var e164 = regexp.MustCompile(`^\+[1-9]\d{6,14}$`)
-
-// noAddress reports whether the recipient is a malformed address (RFC 5322 3.4.1, AC5) or number.
-func noAddress(m *Mail) bool {
-	o := m.request()
-	if o == nil || o.Recipient == "" {
-		return false
-	}
-	if m.SMS() {
-		return !e164.MatchString(o.Recipient)
-	}
-	a, err := mail.ParseAddress(o.Recipient)
-	return err != nil || a.Address != o.Recipient || hasStrayCharacter(o.Recipient)
-}
-
 // checkDeadAlerts finds alerts of an email that never was dead, and a second
 // alert of the same death that no fault explains.
 func checkDeadAlerts(e *Evidence, m *Mail, r *Report) {
@@ -102,20 +81,6 @@ func checkDeadAlerts(e *Evidence, m *Mail, r *Report) {
 	}
 }
 
-// deaths counts how often the email became DEAD; without a log, whether it is.
-func (m *Mail) deaths() int {
-	n := 0
-	for i := range m.Transitions {
-		if m.Transitions[i].To == stDead && m.Transitions[i].From != stDead {
-			n++
-		}
-	}
-	if n == 0 && (m.State() == dead || m.wasReplayed()) {
-		n = 1
-	}
-	return n
-}
-
 // firstDeath is when the email first became DEAD; without a log, the start.
 func (m *Mail) firstDeath(e *Evidence) int64 {
 	for i := range m.Transitions {
@@ -124,13 +89,4 @@ func (m *Mail) firstDeath(e *Evidence) int64 {
 		}
 	}
 	return e.Start
-}
-
-func (m *Mail) wasReplayed() bool {
-	for _, o := range m.Ops {
-		if o.Name == "replay" && o.Outcome != evidence.OpFail {
-			return true
-		}
-	}
-	return false
 }

@@ -125,17 +125,3 @@ func (e *Evidence) leaseAt(m *Mail, claim *Transition, at int64) *Transition {
 	}
 	return lease
 }
-
-// leaseEnd returns when the lease of a claim or of its extension ends, on the run's time base. Without such a
-// column, it adds the configured lease to the commit.
-func (e *Evidence) leaseEnd(claim *Transition) (int64, error) {
-	column := e.Columns.Mails.LockedUntil
-	if column == "" {
-		return claim.At + e.Meta.Lease.Nanoseconds(), nil
-	}
-	until, err := parsePGTime(claim.New[column])
-	if err != nil {
-		return 0, err
-	}
-	return e.Monotonic(until), nil
-}

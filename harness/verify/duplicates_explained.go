@@ -33,28 +33,3 @@ func checkExtraCopies(e *Evidence, m *Mail, copies []*evidence.Attempt, r *Repor
 			i+1, len(copies), extra.ID, before.ID, replyOf(before), e.stoppedDuring(m, before))
 	}
 }
-
-// excusesCopy reports that the machine was too slow for a duplicate without a cause to be a failure.
-func (e *Evidence) excusesCopy(m *Mail, before, extra *evidence.Attempt) bool {
-	return e.excuses(Finding{Invariant: "duplicates-explained", Key: m.Key}, e.unrecorded(m, before, min(before.From, extra.From)))
-}
-
-func (e *Evidence) mayDuplicate(m *Mail) bool {
-	return e.policy(m) == "at-least-once" && e.server(m) == "plain"
-}
-
-func (e *Evidence) hasCause(m *Mail, before, extra *evidence.Attempt) bool {
-	return e.unresolved(m, before, extra.DotAt) != "" || e.overtaken(m, extra) != ""
-}
-
-// overtaken says why an attempt arrived after another worker had taken over. Its process was
-// paused past the lease, or killed before the mail server read the dot.
-func (e *Evidence) overtaken(m *Mail, a *evidence.Attempt) string {
-	if name, _ := e.death(a, a.From, a.DotAt); name != "" {
-		return name + " was killed before the server read its dot"
-	}
-	if name, s := e.stopped(m, a); name != "" && s.to <= a.DotAt+sameInstant {
-		return name + " was paused past its lease and resumed"
-	}
-	return ""
-}

@@ -1,5 +1,11 @@
 package verify
 
+import (
+	"slices"
+
+	"mailproof/harness/evidence"
+)
+
 // Every undelivered email may have a valid cause, and there may still be too many. So the
 // scenario states how many its faults can explain.
 var enoughDelivered = Check{
@@ -72,4 +78,22 @@ func (e *Evidence) due() int {
 	owed, _ := e.owed()
 	held := e.heldAtKills(func(m *Mail) bool { return !isMarketing(m) })
 	return max(0, owed-held-e.Meta.Minimums.Undelivered)
+}
+
+// awaitingReplay counts the owed tickets that a missing step may have left undelivered: the mail server rejected
+// them until they were DEAD, and no replay of them was acknowledged. nothing-lost evaluates whether an operator sees them.
+func (e *Evidence) awaitingReplay() (n int) {
+	isMissing := func(f evidence.Fault) bool { return f.Outcome != evidence.Skipped && f.Witness == "" }
+	if !slices.ContainsFunc(e.Faults, isMissing) {
+		return 0
+	}
+	isReplay := func(o *evidence.Op) bool { return o.Name == "replay" && o.Outcome == evidence.OpOK }
+	e.mails(func(m *Mail) {
+		isOwed := m.Campaign == "" && m.Confirmed() && !m.MayBeCancelled() && !m.Delivered() && !e.waiting(m)
+		wasRejected := m.State() == dead && slices.ContainsFunc(m.Attempts, refused)
+		if isOwed && wasRejected && !slices.ContainsFunc(m.Ops, isReplay) {
+			n++
+		}
+	})
+	return n
 }

@@ -84,15 +84,6 @@ func (e *Evidence) publishedEvents() map[string]int64 {
 	return published
 }
 
-// cancelRecords returns the records of the topic that cancel the email: its own, and those of its booking.
-func (m *Mail) cancelRecords() []*evidence.TopicRecord {
-	records := slices.Clone(m.Topic)
-	if m.reminds != nil {
-		records = append(records, m.reminds.Topic...)
-	}
-	return slices.DeleteFunc(records, func(rec *evidence.TopicRecord) bool { return !cancelRecord(rec) })
-}
-
 // cancelInKafka returns by when Kafka had acknowledged a cancellation of the email, or math.MaxInt64. A record's
 // own timestamp does not show that, because its producer sets it before it sends the record.
 func (p *eventPath) cancelInKafka(m *Mail) int64 {
@@ -132,4 +123,48 @@ func (p *eventPath) behindBacklog(m *Mail, acknowledged int64) time.Duration {
 		return 0
 	}
 	return timeToStore(len(ahead))
+}
+
+// releaseDelay is how long after its send_after the message may wait for Kafka, and then for a backlog of events.
+func (e *Evidence) releaseDelay(m *Mail) time.Duration {
+	if e.Meta.Params[evidence.ParamAwaitsEvents] == "" || m.terms.Urgent || m.Campaign != "" {
+		return 0
+	}
+	due := e.Monotonic(m.SendAfter)
+	reading := due
+	for _, held := range e.heldForKafka() {
+		if held.from <= due && due < held.to {
+			reading = held.to
+		}
+	}
+	return time.Duration(reading-due) + timeToStore(len(e.path().backlog.at(reading)))
+}
+
+// passedBacklog reports an email whose row was stored before those of more than one batch of the events that
+// precede it in its partition. Within one batch, rows are stored in any order.
+func (e *Evidence) passedBacklog(m *Mail) bool {
+	own := m.firstRecord()
+	if own == nil || m.direct() || len(m.Transitions) == 0 { // a request may also have come by HTTP
+		return false
+	}
+	passed := 0
+	for i := range e.Final.Topic {
+		rec := &e.Final.Topic[i]
+		if rec.Partition == own.Partition && rec.Offset < own.Offset && e.storedAfter(rec, m.Transitions[0].Order) {
+			passed++
+		}
+	}
+	return passed > e.pollRecords()
+}
+
+// storedAfter reports a record whose effect on its email's row was committed after this commit.
+func (e *Evidence) storedAfter(rec *evidence.TopicRecord, order int64) bool {
+	m := e.Mails[rec.Key]
+	if m == nil {
+		return false
+	}
+	effect := slices.IndexFunc(m.Transitions, func(tr Transition) bool {
+		return !cancelRecord(rec) || isTrue(tr.New[e.Columns.Mails.CancelAsked]) || tr.To == stCancelled
+	})
+	return effect >= 0 && m.Transitions[effect].Order > order
 }

@@ -30,11 +30,6 @@ func (e *Evidence) heldAtKills(chosen func(*Mail) bool) (excused int) {
 	return excused
 }
 
-// missed reports an email that was confirmed and not cancelled, and that has ended without a delivery.
-func (e *Evidence) missed(m *Mail) bool {
-	return m.Confirmed() && !m.MayBeCancelled() && !m.Delivered() && !m.discarded() && !e.waiting(m)
-}
-
 // killedHolder returns the first kill during the email's last claim, if that claim recorded no outcome: its
 // row stayed SENDING until the lease was over.
 func (e *Evidence) killedHolder(m *Mail) (kill int64, ok bool) {

@@ -13,11 +13,6 @@ import (
 // RelayWait is how long after an outage of Kafka the manual lets scheduled messages wait for the relay.
 const RelayWait = 70 * time.Second
 
-// noticedOutage is the length from which notifyd must notice an outage: 5 s, and the time to begin and end a fault.
-const noticedOutage = 7 * time.Second
-
-func (e *Evidence) awaitsKafka() bool { return e.Meta.Params[evidence.ParamAwaitsKafka] != "" }
-
 // silencesKafka reports a harm under which Kafka answers no request. A broker that only rejects records, or resets
 // connections, still gives the offsets.
 func silencesKafka(h evidence.Harm) bool {
@@ -53,31 +48,4 @@ func (e *Evidence) heldForKafka() spans {
 		}
 	}
 	return union(held)
-}
-
-// heldByOutageAlone reports that a cancellation with this answer met a dead or silent Kafka, that nothing else kept it
-// from Kafka, and that no process was stopped, started or paused from the outage to the claim.
-func (e *Evidence) heldByOutageAlone(answered, inKafka, claimed int64) bool {
-	outage := e.installed(func(f *evidence.Fault) bool {
-		isForAll := silencesKafka(f.Harm) && len(f.Processes) == 0
-		isNoticed := f.End-f.Start >= int64(noticedOutage)
-		return isForAll && isNoticed && f.Start <= answered && answered <= f.End+int64(serverRecovery[serverTopic])
-	})
-	if outage == nil {
-		return false
-	}
-	for _, server := range []evidence.Server{serverDatabase, serverTopic} {
-		inOutbox := overlaps(answered-int64(serverRecovery[server]), min(inKafka, claimed))
-		if e.faultOf(server, func(f *evidence.Fault) bool { return f != outage && inOutbox(f) }) != nil {
-			return false
-		}
-	}
-	return e.allRan(outage.Start, claimed)
-}
-
-// allRan reports that no process was down, and none was added, in [from, to].
-func (e *Evidence) allRan(from, to int64) bool {
-	wasDown := func(name string) bool { return e.downtime(name, startTime).within(from, to) > 0 }
-	wasStarted := func(p evidence.Process) bool { return p.Event == "started" && p.At >= from && p.At <= to }
-	return !slices.ContainsFunc(e.processNames, wasDown) && !slices.ContainsFunc(e.Processes, wasStarted)
 }

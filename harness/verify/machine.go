@@ -39,12 +39,6 @@ const starvedShare = 0.9
 // silent Kafka, scheduled messages wait for a request's timeout and then for the relay.
 const aftermath = 20*time.Second + RelayWait
 
-// ParamFormat is the parameter of a history that names its format. Formats 1 and 2 do not have it.
-const ParamFormat = "format"
-
-// Before3 reports a history of format 1 or 2. It is held to the limits of its own release.
-func (e *Evidence) Before3() bool { return e.Meta.Params[ParamFormat] == "" }
-
 // Missed returns the finding f as a time limit that began at from and was still missed at to.
 func Missed(h *evidence.History, f Finding, from, to int64) Finding {
 	v, why := MissedLimit(h, from, to)
@@ -78,10 +72,6 @@ func MissedLimit(h *evidence.History, from, to int64) (v Verdict, why string) {
 		return Fail, fmt.Sprintf("; the run itself used %.0f %% of the CPU time: the system needs too much of it, or this machine is too slow", 100*own)
 	}
 	return Fail, ""
-}
-
-func measuresStalls(h *evidence.History) bool {
-	return h.Meta != nil && h.Meta.Params[evidence.ParamMeasuresStalls] != ""
 }
 
 // disturbance describes a stall in [from, to] or in the [aftermath] before it, or a busy stretch that the mean of a long

@@ -80,14 +80,3 @@ func (e *Evidence) returnedByWithdrawal() int {
 func (e *Evidence) brokerOrDatabaseBroke() bool {
 	return e.installed(func(f *evidence.Fault) bool { return f.Breaks(serverBroker) || f.Breaks(serverDatabase) }) != nil
 }
-
-// mayLoseMessage reports a fault in [from, to] that can lose an email's message or worker. It may affect a sending
-// process, the database or the broker.
-func (e *Evidence) mayLoseMessage(m *Mail, from, to int64) bool {
-	for _, name := range e.senders {
-		if e.lives[name].interrupted(from, to) {
-			return true
-		}
-	}
-	return e.excusing(evidence.LostMessage, overlaps(from, to)) != nil || e.cutShortDuring(from, to) != nil || e.namedByFault(m)
-}

@@ -2,9 +2,6 @@ package verify
 
 import "mailproof/harness/evidence"
 
-// refusal is the operation of a customer whose request cannot be carried out.
-const refusal = "refusal"
-
 var mistakesAreRefused = Check{
 	Name:      "mistakes-are-refused",
 	Statement: "A request that cannot be carried out is refused, and the response says what is wrong with it. A valid request for a message is accepted, even when it is repeated, and so is the unsubscribe link.",

@@ -2,7 +2,6 @@ package verify
 
 import (
 	"slices"
-	"strings"
 
 	"mailproof/harness/evidence"
 )
@@ -50,15 +49,4 @@ func (e *Evidence) settledBefore(m *Mail, earlier []*evidence.Attempt, later *ev
 		}
 	}
 	return nil
-}
-
-// dotWasOnItsWay reports whether the mail server may have read the dot long after it was
-// written. That happens if a rule delayed reading the body, or the sender was already dead.
-// Otherwise both times are equal on loopback.
-func (e *Evidence) dotWasOnItsWay(a *evidence.Attempt) bool {
-	if strings.Contains(a.Fault, "body:") {
-		return true
-	}
-	name, _ := e.death(a, a.From, a.DotAt)
-	return name != ""
 }

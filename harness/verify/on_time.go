@@ -3,9 +3,7 @@ package verify
 import (
 	"cmp"
 	"maps"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -71,23 +69,6 @@ func checkWaits(e *Evidence, what string, waits []wait, r *Report) {
 	}
 }
 
-// wait is how long something took after it was due.
-type wait struct {
-	key    string
-	lasted time.Duration
-	until  int64
-}
-
-// shared returns the limit for a wait. Before format 3 no variant was repeated alone. Instead,
-// the limit of one that shared the machine with n others was n+1 times as long.
-func (e *Evidence) shared(limit time.Duration, w wait) time.Duration {
-	if !e.Before3() {
-		return limit
-	}
-	beside, _ := crowd(e.History, w.until-w.lasted.Nanoseconds(), w.until)
-	return limit * time.Duration(1+beside)
-}
-
 // reachedBy returns the longest wait that a share of all reaches; ok is false for too few.
 func reachedBy(waits []wait, share float64) (w wait, ok bool) {
 	if len(waits) < leastWaits {
@@ -95,59 +76,6 @@ func reachedBy(waits []wait, share float64) (w wait, ok bool) {
 	}
 	slices.SortFunc(waits, func(a, b wait) int { return cmp.Compare(a.lasted, b.lasted) })
 	return percentile.FromTop(waits, share), true
-}
-
-// ticketTime returns the time from the acknowledged confirmation to the first claim. If the
-// run's faults say which emails they delay, it measures to the delivery instead. ok is false if
-// a fault may have delayed the email.
-func (e *Evidence) ticketTime(m *Mail) (w wait, ok bool) {
-	o := m.request()
-	i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.claim })
-	if o == nil || i < 0 || !m.Confirmed() {
-		return wait{}, false
-	}
-	at := m.Transitions[i].At
-	selective := slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return f.Delays != nil })
-	if copies := m.Copies(); selective && len(copies) > 0 {
-		at = copies[0].DotAt
-	}
-	due := max(o.Return, unlockedAt(m, at))
-	if !m.SendAfter.IsZero() {
-		due = max(due, e.Monotonic(m.SendAfter)+int64(e.releaseDelay(m)))
-	}
-	return wait{m.Key, time.Duration(at - due), at}, !e.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, m.provider())
-}
-
-// brokenBetween reports a fault of a process or of these servers in [from, to] that can delay
-// the email. Duplicate records and marketing emails are only load.
-func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...evidence.Server) bool {
-	const restart = int64(5 * time.Second) // a process that was killed needs time to start
-	for _, l := range e.lives {
-		if l.interrupted(from-restart, to) {
-			return true
-		}
-	}
-	if e.restartingBetween(from, to) {
-		return true
-	}
-	for _, server := range servers {
-		// What waited meanwhile needs up to as long again to be sent.
-		if e.faultOf(server, func(f *evidence.Fault) bool {
-			return m.DelayedBy(f) && f.Start <= to && 2*f.End-f.Start+restart >= from
-		}) != nil {
-			return true
-		}
-	}
-	return e.namedByFault(m) || e.cutShortDuring(from, to) != nil || e.excusing(evidence.BusyMachine, overlaps(from, to)) != nil
-}
-
-// DelayedBy reports whether the fault may delay the email: see [evidence.Fault.Delays].
-func (m *Mail) DelayedBy(f *evidence.Fault) bool {
-	o := m.request()
-	return f.Delays == nil || o == nil || slices.ContainsFunc(f.Delays, func(pattern string) bool {
-		fits, err := path.Match(pattern, strings.ToLower(o.Recipient))
-		return fits || err != nil
-	})
 }
 
 func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
@@ -166,12 +94,4 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 		n := tr.New[c.Attempts]
 		retries[n] = append(retries[n], w)
 	}
-}
-
-// afterOutage reports whether the provider of m refused connections in [from, to], or so shortly
-// before that the emails which had waited for it came first.
-func (e *Evidence) afterOutage(m *Mail, from, to int64) bool {
-	return e.faultOf(m.provider(), func(f *evidence.Fault) bool {
-		return slices.ContainsFunc(refusals(f), func(s evidence.Span) bool { return s.From <= to && 2*s.To-s.From >= from })
-	}) != nil
 }

@@ -15,14 +15,3 @@ var oneRowPerKey = Check{
 		})
 	},
 }
-
-// rowsMade counts the rows of the email that the log saw made.
-func (m *Mail) rowsMade() int {
-	ids := map[string]bool{}
-	for i := range m.Transitions {
-		if m.Transitions[i].Op == "INSERT" {
-			ids[m.Transitions[i].ID] = true
-		}
-	}
-	return len(ids)
-}

@@ -150,3 +150,8 @@ func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 	o.Undecided += undecided
 	o.Forbidden += stored - 1 - allowed - undecided
 }
+
+// excusesCopy reports that the machine was too slow for a duplicate without a cause to be a failure.
+func (e *Evidence) excusesCopy(m *Mail, before, extra *evidence.Attempt) bool {
+	return e.excuses(Finding{Invariant: "duplicates-explained", Key: m.Key}, e.unrecorded(m, before, min(before.From, extra.From)))
+}

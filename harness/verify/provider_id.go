@@ -49,3 +49,8 @@ func containsWord(text, word string) bool {
 	}
 	return false
 }
+
+// foundByOperator reports that an operator has, or may have, made the email SENT.
+func (m *Mail) foundByOperator() bool {
+	return slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return o.Name == evidence.OpFound })
+}

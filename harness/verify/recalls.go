@@ -49,16 +49,6 @@ func markRecalls(e *Evidence) {
 	})
 }
 
-// isUncounted reports a claim whose end has taken its attempt back.
-func isUncounted(e *Evidence, c claim) bool {
-	if c.settled == nil {
-		return false
-	}
-	before, ok1 := number(c.New, e.Columns.Mails.Attempts)
-	after, ok2 := number(c.settled.New, e.Columns.Mails.Attempts)
-	return ok1 && ok2 && after < before
-}
-
 // isPutOff reports a claim after whose end the row is not due at once. Both times are the database's.
 func isPutOff(e *Evidence, c claim) bool {
 	due, err := parsePGTime(c.settled.New[e.Columns.Mails.NextAttemptAt])

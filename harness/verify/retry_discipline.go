@@ -53,27 +53,6 @@ func checkLimit(e *Evidence, m *Mail, r *Report) {
 	}
 }
 
-// counts reports whether an attempt counts towards the limit.
-func counts(a *evidence.Attempt) bool {
-	return (a.DotAt > 0 || refused(a)) && !aboutSender(a) && !refusedByBackup(a)
-}
-
-// aboutSender reports a reply about the server or the sender, and not about the email: a
-// throttle, a limit of the account, or an API that is unavailable or rejects the client.
-func aboutSender(a *evidence.Attempt) bool {
-	rejectsClient := a.Transport != "smtp" && refused(a) && slices.Contains([]string{"401", "403", "503"}, code(a))
-	invalidFrom := isSMS(a) && refused(a) && strings.Contains(a.Fault, ":21212")
-	return throttled(a) || aboutAccount(a) || rejectsClient || invalidFrom
-}
-
-// throttled reports a reply that asks the sender to wait: HTTP 429, SMTP 421.
-func throttled(a *evidence.Attempt) bool {
-	if a.Transport == "smtp" {
-		return refused(a) && len(a.Reply) >= 3 && a.Reply[:3] == "421"
-	}
-	return refused(a) && len(a.Reply) >= 3 && a.Reply[:3] == "429"
-}
-
 // checkGaps checks the time between attempts in the mail server's ledger.
 func checkGaps(e *Evidence, m *Mail, r *Report) {
 	number := 0 // of the attempt, counted as the system counts it, or fewer
@@ -256,4 +235,34 @@ func checkDueTimes(e *Evidence, m *Mail, r *Report) {
 			r.Breach(m.Key, "claimed %s before it was due (commit %d)", at.Sub(tr.CommitAt).Round(time.Millisecond), tr.Order)
 		}
 	}
+}
+
+// triesOther reports that next follows a refusal by the other provider, which needs no retry delay.
+func (e *Evidence) triesOther(a, next *evidence.Attempt) bool {
+	return e.hasBackup() && refused(a) && a.Backup != next.Backup
+}
+
+// provenAbsentBetween reports that the log reader has ended the wait between two attempts. No proof ends the wait
+// after a refusal.
+func (e *Evidence) provenAbsentBetween(m *Mail, a, next *evidence.Attempt) bool {
+	isProof := func(tr Transition) bool {
+		return e.isEarlyAbsence(&tr) && tr.At >= a.From && tr.At <= next.From+sameInstant
+	}
+	mayBeUnknown := !answered(a) || e.unresolved(m, a, next.From) != ""
+	return mayBeUnknown && slices.ContainsFunc(m.Transitions, isProof)
+}
+
+func replayed(m *Mail, from, to int64) bool {
+	for i := range m.Transitions {
+		tr := &m.Transitions[i]
+		if revives(tr) && tr.At >= from && tr.At <= to {
+			return true
+		}
+	}
+	for _, o := range m.Ops {
+		if o.Name == "replay" && o.Outcome != evidence.OpFail && o.Call <= to && o.Return >= from {
+			return true
+		}
+	}
+	return false
 }

@@ -1,9 +1,6 @@
 package verify
 
-import (
-	"strconv"
-	"time"
-)
+import "time"
 
 // singleFlight evaluates claims and not sessions, because a paused worker's session may overlap
 // that of the next worker.
@@ -65,12 +62,4 @@ func checkOneTransaction(m *Mail, i int, r *Report) {
 	if claim.claim && claim.XID != 0 && claim.XID == end.XID && claim.Database == end.Database {
 		r.Breach(m.Key, "claimed and settled as %s in one transaction (%d): its claim was never to be seen", end.To, end.XID)
 	}
-}
-
-func number(row map[string]string, column string) (int64, bool) {
-	if column == "" {
-		return 0, false
-	}
-	n, err := strconv.ParseInt(row[column], 10, 64)
-	return n, err == nil
 }

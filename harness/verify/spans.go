@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"mailproof/harness/evidence"
 )
 
 // spans is a set of times, as sorted spans that do not overlap.
@@ -51,3 +53,7 @@ func (set spans) outside(from, to int64) time.Duration {
 }
 
 func (s span) overlaps(other span) bool { return s.from <= other.to && s.to >= other.from }
+
+type span struct{ from, to int64 }
+
+func between(from, to int64) evidence.Span { return evidence.Span{From: from, To: to} }

@@ -6,10 +6,6 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// claimInProgress is how long a claim may take to commit on a busy machine. A claim that read the
-// row before a stop or an expiry may commit after it (READ COMMITTED).
-const claimInProgress = time.Second
-
 var stopIsHonoured = Check{
 	Name:      "stop-is-honoured",
 	Statement: "Once the stop of a campaign is acknowledged, no further email of it is claimed: what had not been claimed is never sent (C-14).",

@@ -40,21 +40,6 @@ var sweeperExplained = Check{
 	},
 }
 
-// recovers reports a change by which the sweeper takes care of a row.
-func (e *Evidence) recovers(tr *Transition) bool {
-	before, _ := number(tr.Before, e.Columns.Mails.Recoveries)
-	after, known := number(tr.New, e.Columns.Mails.Recoveries)
-	return known && after > before
-}
-
-const (
-	// pausedAfterOutage is how long emails may wait after the mail server was down. Workers pause for up
-	// to 5 s before they try it again, and once more if that attempt fails.
-	pausedAfterOutage = int64(20 * time.Second)
-	// reconnectTime is how long emails may wait after connections were reset, or after a process was resumed.
-	reconnectTime = int64(5 * time.Second)
-)
-
 // recoveryRule says which faults explain a recovery in a run.
 type recoveryRule int
 
@@ -161,12 +146,6 @@ func faultExplains(f *evidence.Fault, n neglect) bool {
 	return n.waitedFor(during, pausedAfterOutage)
 }
 
-// waitedFor reports an outage that the email met, and whose backlog may have lasted until the recovery. What
-// waited meanwhile needs up to as long again to be sent, once the clients are back.
-func (n neglect) waitedFor(outage span, clientsBack int64) bool {
-	return outage.overlaps(n.span) && n.to <= 2*outage.to-outage.from+clientsBack
-}
-
 // checkRecoveryCounters compares the system's count of recoveries with the log. A higher count
 // needs a fault that can lose messages.
 func checkRecoveryCounters(e *Evidence, recovered int, r *Report) {
@@ -196,4 +175,61 @@ func (e *Evidence) mayLoseAlert() bool {
 	crashed := func(name string) bool { return e.lives[name].withoutCleanExits().interrupted(e.Start, e.End) }
 	return slices.ContainsFunc(e.senders, crashed) || e.cutShortDuring(e.Start, e.End) != nil ||
 		e.excusing(evidence.LostMessage, overlaps(e.Start, e.End)) != nil
+}
+
+// neglect is the time from an email's last step to its first recovery since.
+type neglect struct {
+	span
+	mail *Mail
+	// claim is set if the last step was a claim.
+	claim *claim
+	// unconfirmed is the time in which the row was stored, but its message may not have been confirmed. It may be nil.
+	unconfirmed *span
+}
+
+// neglectBefore returns the neglect that the recovery at index i ended. isFirst is false for a repeated recovery,
+// which has the cause of the first.
+func (e *Evidence) neglectBefore(m *Mail, i int) (n neglect, isFirst bool) {
+	n = neglect{span: span{from: e.Start, to: m.Transitions[i].At}, mail: m}
+	for j := i - 1; j >= 0; j-- {
+		step := &m.Transitions[j]
+		switch {
+		case e.recovers(step):
+			return n, false
+		case step.claim:
+			claims := e.claims(m)
+			n.claim = &claims[slices.IndexFunc(claims, func(c claim) bool { return c.Transition == step })]
+			n.from = e.requested(*n.claim) - sameInstant
+			return n, true
+		case step.From != step.To:
+			n.from = e.began(step) - sameInstant
+			if step.From != stSending { // after an attempt, the worker keeps its message until the next is confirmed
+				n.unconfirmed = &span{from: e.dueFrom(m, n.from), to: e.confirmedBy(m, j, i) + sameInstant}
+			}
+			return n, true
+		}
+	}
+	return n, true
+}
+
+// confirmedBy returns by when the broker had confirmed the message of the step at index step: the row was marked
+// as published, or the upload of its campaign was acknowledged. Without either, it is the time of the recovery.
+func (e *Evidence) confirmedBy(m *Mail, step, recovery int) int64 {
+	by := m.Transitions[recovery].At
+	for _, tr := range m.Transitions[step+1 : recovery] {
+		if column := e.Columns.Mails.PublishedAt; tr.New[column] != tr.Before[column] {
+			by = min(by, tr.At)
+		}
+	}
+	isNewRow := m.Transitions[step].From == ""
+	if m.Campaign != "" && isNewRow && m.SendAfter.IsZero() && m.Confirmed() {
+		by = min(by, m.request().Return)
+	}
+	return by
+}
+
+// waitedFor reports an outage that the email met, and whose backlog may have lasted until the recovery. What
+// waited meanwhile needs up to as long again to be sent, once the clients are back.
+func (n neglect) waitedFor(outage span, clientsBack int64) bool {
+	return outage.overlaps(n.span) && n.to <= 2*outage.to-outage.from+clientsBack
 }

@@ -137,6 +137,3 @@ func checkCostsNothing(e *Evidence, m *Mail, a *evidence.Attempt, r *Report) {
 		return
 	}
 }
-
-// code is a reply's number; what an API writes behind it is long.
-func code(a *evidence.Attempt) string { return a.Reply[:min(3, len(a.Reply))] }

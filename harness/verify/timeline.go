@@ -263,13 +263,3 @@ func (e *Evidence) endLines(m *Mail) []string {
 	}
 	return lines
 }
-
-func (m *Mail) storedAll() []*evidence.Attempt {
-	var all []*evidence.Attempt
-	for _, a := range m.Attempts {
-		if a.Stored {
-			all = append(all, a)
-		}
-	}
-	return all
-}

@@ -51,28 +51,6 @@ var commitIsPrompt = Check{
 	},
 }
 
-func isSQL(o *evidence.Op) bool { return o.Terms.Way == evidence.BySQL }
-
-// replacement returns the last operation that gave the email its values by replacing them, or nil.
-func replacement(m *Mail) *evidence.Op {
-	for _, o := range slices.Backward(m.Ops) {
-		if o.Replaces() {
-			return o
-		}
-	}
-	return nil
-}
-
-// unlockedAt returns the end of the last transaction that can have kept a worker from the email before at; 0 for none.
-func unlockedAt(m *Mail, at int64) (end int64) {
-	for _, o := range m.Ops {
-		if isSQL(o) && o.Name != "ask" && o.Call < at {
-			end = min(o.Return, at)
-		}
-	}
-	return end
-}
-
 func checkRollbacks(m *Mail, r *Report) {
 	r.Looked(1)
 	switch {

@@ -1,6 +1,10 @@
 package verify
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // legal is the state table: status before → statuses that may follow. ""
 // stands for no row. Transitions out of a final state are terminal-is-final's. The log reader has two more: see
@@ -80,9 +84,33 @@ func checkFinal(e *Evidence, m *Mail, tr *Transition, r *Report) {
 	}
 }
 
-func orNone(status string) string {
-	if status == "" {
-		return "(no row)"
+// dotWindow is how long after its row's last change a worker may write the final dot without extending its lease.
+const dotWindow = 3 * time.Second
+
+// whyNotAbsent says why the log reader must not have made that transition, or returns "". The mail server's ledger
+// decides whether the proof was true.
+func (e *Evidence) whyNotAbsent(m *Mail, tr *Transition) string {
+	for _, a := range m.Attempts {
+		if a.Stored && a.From < tr.At-sameInstant {
+			return fmt.Sprintf("the mail server stored attempt %d", a.ID)
+		}
 	}
-	return status
+	columns := e.Columns.Mails
+	if tr.New[columns.Limit] != tr.Before[columns.Limit] {
+		return "it changed the limit of attempts"
+	}
+	if tr.From == stFailed {
+		return ""
+	}
+	if tr.Before[columnDotToken] != tr.Before[columns.Token] {
+		return "the claim was made by an earlier release, whose worker may write its dot until the lease is over"
+	}
+	changed, err := parsePGTime(tr.Before[columnChangedAt])
+	if err != nil {
+		return fmt.Sprintf("column %s: %v", columnChangedAt, err)
+	}
+	if age := tr.CommitAt.Sub(changed); age < dotWindow {
+		return fmt.Sprintf("the row had changed only %s before, so its worker could still write the dot", age.Round(time.Millisecond))
+	}
+	return ""
 }

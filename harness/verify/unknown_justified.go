@@ -127,42 +127,6 @@ func (e *Evidence) outlivedOwner(c claim) bool {
 	})
 }
 
-// limit returns the configured number of attempts, or the last one that a replay or the
-// reconciler set. Otherwise it does not trust the row's limit.
-func (e *Evidence) limit(m *Mail) int {
-	limit := e.Meta.MaxAttempts
-	for i := range m.Transitions {
-		tr := &m.Transitions[i]
-		if !revives(tr) {
-			continue
-		}
-		if n, ok := number(tr.New, e.Columns.Mails.Limit); ok {
-			limit = int(n)
-		}
-	}
-	return limit
-}
-
-// revives reports a replay, or that the reconciler proved that the email was not sent.
-func revives(tr *Transition) bool {
-	return tr.To == stPending && (tr.From == stDead || tr.From == stUnknown)
-}
-
 func (e *Evidence) usedUp(m *Mail) bool {
 	return m.Rows[0].Attempts >= e.limit(m)
-}
-
-func replayed(m *Mail, from, to int64) bool {
-	for i := range m.Transitions {
-		tr := &m.Transitions[i]
-		if revives(tr) && tr.At >= from && tr.At <= to {
-			return true
-		}
-	}
-	for _, o := range m.Ops {
-		if o.Name == "replay" && o.Outcome != evidence.OpFail && o.Call <= to && o.Return >= from {
-			return true
-		}
-	}
-	return false
 }

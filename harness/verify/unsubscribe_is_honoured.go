@@ -2,7 +2,6 @@ package verify
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -44,35 +43,4 @@ func checkUnsubscribed(e *Evidence, m *Mail, left int64, r *Report) {
 			return
 		}
 	}
-}
-
-// addSuppressions gives each marketing email the unsubscribes of its reader. An attempt that may have
-// bounced counts as an unsubscribe without an answer, if the system suppresses such addresses.
-func (e *Evidence) addSuppressions() {
-	left := map[string][]*evidence.Op{} // by address
-	add := func(o *evidence.Op) {
-		to := strings.ToLower(o.Recipient)
-		left[to] = append(left[to], o)
-	}
-	for i := range e.Ops {
-		if e.Ops[i].Name == evidence.OpUnsubscribe {
-			add(&e.Ops[i])
-		}
-	}
-	for i := range e.Attempts {
-		a := &e.Attempts[i]
-		if e.Meta != nil && e.Meta.Params[evidence.ParamSuppresses] != "" && (failedPermanently(a) || strings.Contains(a.Fault, "lifecycle:")) {
-			add(&evidence.Op{Name: evidence.OpUnsubscribe, Recipient: a.Recipient, Call: a.From, Return: a.To, Outcome: evidence.OpUnknown, Err: "the address may have bounced"})
-		}
-	}
-	for _, m := range e.Mails {
-		if m.Campaign != "" && len(left) > 0 {
-			m.Ops = append(m.Ops, left[strings.ToLower(m.Ops[0].Recipient)]...)
-		}
-	}
-}
-
-// withdraws reports an operation after which the email is not to be sent.
-func withdraws(o *evidence.Op) bool {
-	return o.Name == "cancel" || o.Name == "stop" || o.Name == evidence.OpUnsubscribe
 }

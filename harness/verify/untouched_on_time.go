@@ -9,9 +9,6 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// minLateUntouched late messages are no accident.
-const minLateUntouched = 3
-
 // untouchedOnTime looks at each fault and each kind of message alone. In the whole run's p95, which on-time
 // checks, a few login codes disappear among the tickets.
 var untouchedOnTime = Check{
@@ -56,14 +53,6 @@ func (e *Evidence) untouchedDuring(f *evidence.Fault) map[string][]wait {
 		}
 	})
 	return byKind
-}
-
-// touched reports a message that a fault aims at, or that its provider refused. A fault that can delay everybody
-// touches all later messages too, because nothing says how long its backlog lasts.
-func (e *Evidence) touched(m *Mail, until int64) bool {
-	aimedAt := e.installed(func(f *evidence.Fault) bool { return f.Delays != nil && m.DelayedBy(f) }) != nil
-	return aimedAt || slices.ContainsFunc(m.Attempts, refused) ||
-		e.brokenBetween(m, e.Start, until, serverDatabase, serverBroker, serverTopic, m.provider())
 }
 
 func (m *Mail) kind() string {

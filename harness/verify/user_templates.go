@@ -11,11 +11,6 @@ import (
 
 // This file has what is checked of a message whose template is the user's.
 
-// hasUserTemplate reports a request for which the harness has no model of the wording.
-func (e *Evidence) hasUserTemplate(o *evidence.Op) bool {
-	return o.Email != nil && e.Meta.UserTemplates.Has(o.Email.Template)
-}
-
 // valuesOf returns all that a template can learn from a request, in lower case.
 func valuesOf(o *evidence.Op) string {
 	values := []string{o.Booking, o.Key, o.Recipient}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"mailproof/harness/evidence"
 )
@@ -111,50 +110,6 @@ func (e *Evidence) topicProgress() map[int32][]readUpTo {
 	return progress
 }
 
-// checkInTime finds a claim after the receipt of the email's cancellation.
-func checkInTime(e *Evidence, m *Mail, got receipt, r *Report) {
-	r.Looked(1)
-	for i := range m.Transitions {
-		if tr := &m.Transitions[i]; tr.claim && tr.Order > got.order {
-			r.Slowed(e.piledUp(got.later), m.Key, "claimed (commit %d), although %s (commit %d)", tr.Order, got.how, got.order)
-			return
-		}
-	}
-}
-
-// piledUp returns the span in which slowness can have left the backlog that the email has passed. It is zero if the
-// email passed none.
-func (e *Evidence) piledUp(m *Mail) evidence.Span {
-	if m == nil || !e.passedBacklog(m) {
-		return evidence.Span{}
-	}
-	return between(e.Start, m.Transitions[0].At)
-}
-
-// checkUnstored finds a claim after the receipt of a cancellation that may have left no commit.
-func checkUnstored(e *Evidence, m *Mail, r *Report) {
-	since, how := e.unstoredReceipt(m)
-	if how == "" {
-		return
-	}
-	r.Looked(1)
-	for i := range m.Transitions {
-		if tr := &m.Transitions[i]; tr.claim && e.began(tr) > since {
-			r.Slowed(e.heldInMemory(m, tr), m.Key, "claimed (commit %d), although %s", tr.Order, how)
-			return
-		}
-	}
-}
-
-// heldInMemory returns the span in which a rebalance can have taken a cancellation from the consumer that had read it.
-// It is zero for one that came by HTTP or SQL.
-func (e *Evidence) heldInMemory(m *Mail, claim *Transition) evidence.Span {
-	if cancel := m.cancelAcknowledged(); cancel != nil && cancel.Terms.Way.IsAnswered() {
-		return evidence.Span{}
-	}
-	return between(e.Lifetime(m.Key).From, claim.At)
-}
-
 // unstoredReceipt returns since when the mail service had a cancellation of the message, and what shows it.
 func (e *Evidence) unstoredReceipt(m *Mail) (since int64, how string) {
 	if e.readWithItsCancellation(m) {
@@ -175,22 +130,6 @@ func (e *Evidence) unstoredReceipt(m *Mail) (since int64, how string) {
 		}
 	}
 	return 0, ""
-}
-
-// began is when the statement of a transition began. On a busy machine that is long before its commit.
-func (e *Evidence) began(tr *Transition) int64 {
-	if at, err := parsePGTime(tr.New["changed_at"]); err == nil {
-		return min(tr.At, e.Monotonic(at))
-	}
-	return tr.At
-}
-
-const shippedPollRecords = 500
-
-// pollRecords is how many records a consumer takes at a time. Behind so many, it may split a producer's batch.
-func (e *Evidence) pollRecords() int {
-	size, _ := strconv.Atoi(e.Meta.Params[evidence.ParamKafkaBatch]) // 0 if the run has none
-	return cmp.Or(size, shippedPollRecords)
 }
 
 func inOneBatch(rec *evidence.TopicRecord) bool { return rec.Producer == evidence.ProducerOneBatch }
