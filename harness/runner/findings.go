@@ -70,7 +70,7 @@ func (o *Findings) WithVerdicts(e *verify.Evidence) []verify.Finding {
 		all = append(all, verify.Missed(e.History, verify.Finding{Invariant: m.Invariant, Key: m.Key, Text: m.Text}, m.From, m.To))
 	}
 	for i := range all {
-		if all[i].Invariant == "comes-to-rest" && e.LeftBroken() {
+		if all[i].Invariant == "comes-to-rest" && e.Ending.LeftBroken {
 			all[i].Verdict = verify.Invalid
 		}
 	}

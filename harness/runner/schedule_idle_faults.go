@@ -78,7 +78,7 @@ func lateFaultWarnings(e *verify.Evidence) (all []string) {
 // lastEmailEnd returns the time of the last attempt or change of state. ok is false if there was no email, or if one
 // never ended.
 func lastEmailEnd(e *verify.Evidence) (end int64, ok bool) {
-	for _, m := range e.Mails {
+	for _, m := range e.Mails.All {
 		asked := verify.FirstAcknowledged(m)
 		if asked != nil && scenariocheck.BookedForReader(e.History, asked.Intended) {
 			continue

@@ -93,7 +93,7 @@ func (t timeout) causeInScenario(e *verify.Evidence, all []timeout) string {
 		}
 		hasFailed := f.Unfinished || f.Outcome == evidence.Indeterminate
 		metHang := slices.ContainsFunc(all, func(other timeout) bool { return other.isOf(f) })
-		mayLast := t.isHeldUpBy(f) || e.LeftBroken()
+		mayLast := t.isHeldUpBy(f) || e.Ending.LeftBroken
 		if hasFailed && mayLast && !metHang {
 			return fmt.Sprintf("fault %s may not have repaired what it broke", f.Name)
 		}
@@ -121,7 +121,7 @@ func (t timeout) isHeldUpBy(f evidence.Fault) bool {
 // customersIn counts those who wanted to confirm a booking in [from, to], and did not cancel it.
 func customersIn(e *verify.Evidence, from, to int64) (n int) {
 	confirms := func(o *evidence.Op) bool { return o.Name == "confirm" && o.Intended >= from && o.Intended <= to }
-	for _, m := range e.Mails {
+	for _, m := range e.Mails.All {
 		if slices.ContainsFunc(m.Ops, confirms) && !m.MayBeCancelled() {
 			n++
 		}

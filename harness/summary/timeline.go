@@ -94,12 +94,11 @@ func (m Mail) Latency() float64 {
 
 // mails returns the confirmed messages apart from marketing, in the order in which they were due.
 func mails(e *verify.Evidence) (all []Mail) {
-	for _, key := range e.Keys {
-		confirmed := e.Mails[key]
+	for _, confirmed := range e.Mails.All {
 		if confirmed.Campaign != "" || !confirmed.Confirmed() {
 			continue
 		}
-		m := Mail{Key: key, Intended: e.Due(confirmed)}
+		m := Mail{Key: confirmed.Key, Intended: e.Due(confirmed)}
 		for _, a := range confirmed.Attempts {
 			if !a.Stored {
 				continue

@@ -37,42 +37,41 @@ var alertsAreTrue = Check{
 	IfEmpty: EmptyPasses,
 	Run: func(e *Evidence, r *Report) {
 		var ofLanes []*evidence.Alert
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for _, a := range m.Alerts {
 				switch kind := alertKind(a); kind {
 				case alertUnavailable, alertRejected, alertFailover:
 					ofLanes = append(ofLanes, a)
 				case alertOutage:
-					checkOutageAlert(e, a, r)
+					checkOutageAlert(e.clock, e.Mails, a, r)
 				case alertUnknown, alertExpired:
-					if r.Looked(1); !e.everIn(m, strings.ToUpper(kind)) {
+					if r.Looked(1); !everIn(e.Mails, m, strings.ToUpper(kind)) {
 						r.Breach(m.Key, "an alert says that it is %s, and it never was", strings.ToUpper(kind))
 					}
 				}
 			}
-		})
+		}
 		checkLaneAlerts(e, ofLanes, r)
 	},
 }
 
 // everIn reports that the email had a status at some time. For a campaign, one of its emails is enough.
-func (e *Evidence) everIn(subject *Mail, status string) (had bool) {
+func everIn(mails *MailIndex, subject *Mail, status string) bool {
 	has := func(m *Mail) bool {
 		return slices.ContainsFunc(m.Transitions, func(tr Transition) bool { return tr.To == status || tr.From == status })
 	}
 	if !strings.HasPrefix(subject.Key, campaignName("")) || len(subject.Transitions) > 0 {
 		return has(subject)
 	}
-	e.mails(func(m *Mail) { had = had || campaignName(m.Campaign) == subject.Key && has(m) })
-	return had
+	return slices.ContainsFunc(mails.All, func(m *Mail) bool { return campaignName(m.Campaign) == subject.Key && has(m) })
 }
 
 // checkOutageAlert counts a failure from its claim on. All times are the database's.
-func checkOutageAlert(e *Evidence, a *evidence.Alert, r *Report) {
+func checkOutageAlert(clock runClock, mails *MailIndex, a *evidence.Alert, r *Report) {
 	emails := 0
 	first := a.At
-	e.mails(func(m *Mail) {
-		for _, c := range e.claims(m) {
+	for _, m := range mails.All {
+		for _, c := range m.claims() {
 			sentInTime := c.next == stSent && c.settled.CommitAt.Before(a.At.Add(-alertDelay))
 			if sentInTime || !c.CommitAt.Before(a.At) {
 				continue
@@ -81,12 +80,12 @@ func checkOutageAlert(e *Evidence, a *evidence.Alert, r *Report) {
 			if c.CommitAt.Before(first) {
 				first = c.CommitAt
 			}
-			return
+			break
 		}
-	})
+	}
 	r.Looked(1)
 	if lasted := a.At.Sub(first); emails < outageRecipients || lasted < outageLasts-alertDelay {
-		r.Slowed(between(e.Start, e.Monotonic(a.At)), "", "the alert %s came after %d emails had failed, the first of them %s before", a.Kind, emails, lasted.Round(time.Second))
+		r.Slowed(between(clock.start, clock.monotonic(a.At)), "", "the alert %s came after %d emails had failed, the first of them %s before", a.Kind, emails, lasted.Round(time.Second))
 	}
 }
 
@@ -96,13 +95,13 @@ func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *Report) {
 	}
 	// A failure counts from its claim on, because the alert may be stored before the outcome. Both times are the database's.
 	var failed []time.Time
-	e.mails(func(m *Mail) {
-		for _, c := range e.claims(m) {
-			if c.next != stSent || !slices.ContainsFunc(c.attempts, accepted) || e.metTrouble(c) {
+	for _, m := range e.Mails.All {
+		for _, c := range m.claims() {
+			if c.next != stSent || !slices.ContainsFunc(c.attempts, accepted) || metTrouble(e.config, e.faults, c) {
 				failed = append(failed, c.CommitAt)
 			}
 		}
-	})
+	}
 	slices.SortFunc(failed, time.Time.Compare)
 	// A lane that is stopped for its sender reports the first failure of a test attempt.
 	stopped := slices.ContainsFunc(alerts, func(a *evidence.Alert) bool { return alertKind(a) == alertRejected })
@@ -113,14 +112,14 @@ func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *Report) {
 		}
 		r.Looked(1)
 		if before, _ := slices.BinarySearchFunc(failed, a.At, time.Time.Compare); before < needed {
-			r.Slowed(between(e.Start, e.Monotonic(a.At)), "", "the alert %s of %s came after %d failed attempts, and needs %d", a.Kind, a.Key, before, needed)
+			r.Slowed(between(e.clock.start, e.clock.monotonic(a.At)), "", "the alert %s of %s came after %d failed attempts, and needs %d", a.Kind, a.Key, before, needed)
 		}
 	}
 }
 
 // metTrouble reports a claim that may have made its sender avoid a provider, although the email was sent under it.
-func (e *Evidence) metTrouble(c claim) bool {
+func metTrouble(config *systemConfig, faults faultLog, c claim) bool {
 	atBackup := slices.ContainsFunc(c.attempts, func(a *evidence.Attempt) bool { return a.Backup })
 	affected := slices.ContainsFunc(c.attempts, func(a *evidence.Attempt) bool { return a.Fault != "" })
-	return e.hasBackup() && (affected || atBackup && e.faultOf(serverMail, overlaps(c.At, c.end)) != nil)
+	return config.hasBackup() && (affected || atBackup && faults.ofServer(serverMail, overlaps(c.At, c.end)) != nil)
 }

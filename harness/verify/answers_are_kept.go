@@ -18,9 +18,9 @@ var answersAreKept = Check{
 	Statement: "The responses about one booking and its final state are linearizable: each request took effect at one moment between its call and its response. A request without a response took effect later, or never. One that got \"not done\" has no effect.",
 	needs:     needsWAL,
 	Run: func(e *Evidence, r *Report) {
-		model := bookingModel{confirmed: e.Columns.Orders.Confirmed, orders: e.Meta.Params[evidence.ParamSystem] == Monolith}
-		model.requiresGeneration = e.Meta.Params[evidence.ParamRequiresGeneration] != ""
-		all := e.bookingHistories()
+		model := bookingModel{confirmed: e.Columns.Orders.Confirmed, orders: e.config.Params[evidence.ParamSystem] == Monolith}
+		model.requiresGeneration = e.config.Params[evidence.ParamRequiresGeneration] != ""
+		all := bookingHistories(e.Columns, e.Ops, e.Changes)
 		for _, id := range slices.Sorted(maps.Keys(all)) {
 			if h := all[id]; len(h.requests) > 0 {
 				r.Looked(len(h.requests))
@@ -39,7 +39,7 @@ type bookingHistory struct {
 	confirmed int64                  // when its first confirmation was committed
 }
 
-func (e *Evidence) bookingHistories() map[string]*bookingHistory {
+func bookingHistories(tables Columns, ops []evidence.Op, changes []evidence.Change) map[string]*bookingHistory {
 	all := map[string]*bookingHistory{}
 	of := func(id string) *bookingHistory {
 		if all[id] == nil {
@@ -47,15 +47,15 @@ func (e *Evidence) bookingHistories() map[string]*bookingHistory {
 		}
 		return all[id]
 	}
-	for i := range e.Ops {
-		if o := &e.Ops[i]; o.Booking != "" && slices.Contains([]string{"confirm", "cancel", "reopen", "ask"}, o.Name) {
+	for i := range ops {
+		if o := &ops[i]; o.Booking != "" && slices.Contains([]string{"confirm", "cancel", "reopen", "ask"}, o.Name) {
 			h := of(o.Booking)
 			h.requests = append(h.requests, o)
 		}
 	}
-	c := e.Columns.Orders
-	for i := range e.Changes {
-		ch := &e.Changes[i]
+	c := tables.Orders
+	for i := range changes {
+		ch := &changes[i]
 		if ch.Table != c.Table || ch.New == nil {
 			continue
 		}

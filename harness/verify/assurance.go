@@ -19,29 +19,29 @@ var assurance = Check{
 
 func checkAssurance(e *Evidence, r *Report) {
 	invalid := func(key, format string, args ...any) { r.Find(Invalid, key, format, args...) }
-	r.Looked(len(e.Ops) + len(e.Faults))
-	checkTraffic(e, invalid)
-	checkFaults(e, invalid)
-	checkEmptyStart(e, invalid)
+	r.Looked(len(e.Ops) + len(e.faults))
+	checkTraffic(e.config, e.Mails, e.Ops, invalid)
+	checkFaults(e.config, e.faults, invalid)
+	checkEmptyStart(e.Mails, e.Ops, e.Attempts, invalid)
 }
 
-func checkTraffic(e *Evidence, invalid harnessFinding) {
+func checkTraffic(config *systemConfig, mails *MailIndex, ops []evidence.Op, invalid harnessFinding) {
 	confirmed := 0
-	e.mails(func(m *Mail) {
+	for _, m := range mails.All {
 		if m.Confirmed() && m.Campaign == "" {
 			confirmed++
 		}
-	})
-	if confirmed < e.Meta.Minimums.Confirmed {
-		invalid("", "%d confirmations were acknowledged, the minimum is %d", confirmed, e.Meta.Minimums.Confirmed)
 	}
-	if len(e.Ops) == 0 {
+	if confirmed < config.Minimums.Confirmed {
+		invalid("", "%d confirmations were acknowledged, the minimum is %d", confirmed, config.Minimums.Confirmed)
+	}
+	if len(ops) == 0 {
 		invalid("", "no client made an operation")
 	}
 	okays, kinds := map[string]int{}, []string{}
 	made := map[[2]string]bool{}
-	for i := range e.Ops {
-		o := &e.Ops[i]
+	for i := range ops {
+		o := &ops[i]
 		if _, seen := okays[o.Name]; !seen {
 			okays[o.Name] = 0
 			kinds = append(kinds, o.Name)
@@ -59,15 +59,15 @@ func checkTraffic(e *Evidence, invalid harnessFinding) {
 		}
 	}
 	// A malformed number was reported by well-formed-history.
-	if planned, err := strconv.Atoi(e.Meta.Params[evidence.ParamArrivals]); err == nil && len(made) < planned {
+	if planned, err := strconv.Atoi(config.Params[evidence.ParamArrivals]); err == nil && len(made) < planned {
 		invalid("", "%d of %d scheduled operations were made", len(made), planned)
 	}
 }
 
-func checkFaults(e *Evidence, invalid harnessFinding) {
+func checkFaults(config *systemConfig, faults faultLog, invalid harnessFinding) {
 	installed, recorded, injections := 0, map[string]bool{}, map[string]int{}
-	for i := range e.Faults {
-		f := &e.Faults[i]
+	for i := range faults {
+		f := &faults[i]
 		recorded[f.Name] = true
 		injections[f.Name] += f.Count
 		switch f.Outcome {
@@ -84,15 +84,15 @@ func checkFaults(e *Evidence, invalid harnessFinding) {
 			}
 		}
 	}
-	if installed < e.Meta.Minimums.Faults {
-		invalid("", "%d faults were injected, the minimum is %d", installed, e.Meta.Minimums.Faults)
+	if installed < config.Minimums.Faults {
+		invalid("", "%d faults were injected, the minimum is %d", installed, config.Minimums.Faults)
 	}
-	for _, name := range slices.Sorted(maps.Keys(e.Meta.Minimums.Injections)) {
-		if least := e.Meta.Minimums.Injections[name]; injections[name] < least {
+	for _, name := range slices.Sorted(maps.Keys(config.Minimums.Injections)) {
+		if least := config.Minimums.Injections[name]; injections[name] < least {
 			invalid("", "fault %s took effect %d times, the minimum is %d", name, injections[name], least)
 		}
 	}
-	for _, name := range splitList(e.Meta.Params[evidence.ParamFaults]) {
+	for _, name := range splitList(config.Params[evidence.ParamFaults]) {
 		if !recorded[name] {
 			invalid("", "fault %s was planned, and the history holds no record of it", name)
 		}
@@ -110,19 +110,19 @@ func reasonOf(f *evidence.Fault) string {
 
 // checkEmptyStart finds leftovers of an earlier run: an email that reached the
 // mail server, or a row that stood, before the first operation.
-func checkEmptyStart(e *Evidence, invalid harnessFinding) {
-	if len(e.Ops) == 0 {
+func checkEmptyStart(mails *MailIndex, ops []evidence.Op, attempts []evidence.Attempt, invalid harnessFinding) {
+	if len(ops) == 0 {
 		return
 	}
-	first := e.Ops[0].Call
+	first := ops[0].Call
 	isEmail := func(a evidence.Attempt) bool { return a.DotAt > 0 || !strings.HasSuffix(a.Client, ".probe") }
-	if i := slices.IndexFunc(e.Attempts, isEmail); i >= 0 && e.Attempts[i].From < first {
-		a := &e.Attempts[i]
+	if i := slices.IndexFunc(attempts, isEmail); i >= 0 && attempts[i].From < first {
+		a := &attempts[i]
 		invalid(a.Key, "attempt %d began %d ms before the first operation: the start was not empty", a.ID, (first-a.From)/1e6)
 	}
-	e.mails(func(m *Mail) {
+	for _, m := range mails.All {
 		if len(m.Transitions) > 0 && m.Transitions[0].Op != "INSERT" {
 			invalid(m.Key, "the first change of its row in the log is an %s: the table was not empty at the start", m.Transitions[0].Op)
 		}
-	})
+	}
 }

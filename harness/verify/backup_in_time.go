@@ -34,24 +34,24 @@ var backupTakesOver = Check{
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		atPrimary := e.acceptances(false)
-		atBackup := e.acceptances(true)
-		e.mails(func(m *Mail) {
+		atPrimary := acceptanceTimes(e.Attempts, false)
+		atBackup := acceptanceTimes(e.Attempts, true)
+		for _, m := range e.Mails.All {
 			taken := m.firstTaken()
 			if !m.isDueAtOnce() || taken == nil {
-				return
+				continue
 			}
 			due := m.Transitions[0].At
-			if e.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
-				return
+			if e.delays.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
+				continue
 			}
 			r.Looked(1)
-			limit := e.leaveLimit(m, taken, atPrimary)
+			limit := earliestLeaveLimit(e.config, m, taken, atPrimary)
 			if late := time.Duration(taken.From - limit.at); late > allowance(atBackup, limit.at, taken.From) {
 				r.Missed(limit.at, taken.From, m.Key, "it reached a provider after %s, which is %s after %s",
 					time.Duration(taken.From-due).Round(time.Millisecond), late.Round(time.Millisecond), limit.event)
 			}
-		})
+		}
 	},
 }
 
@@ -61,10 +61,10 @@ type leaveLimit struct {
 	event string // what had happened by then
 }
 
-// leaveLimit returns the earliest limit, unless an attempt was still waiting for a silent primary then.
-func (e *Evidence) leaveLimit(m *Mail, taken *evidence.Attempt, atPrimary []int64) leaveLimit {
+// earliestLeaveLimit returns the earliest limit, unless an attempt was still waiting for a silent primary then.
+func earliestLeaveLimit(config *systemConfig, m *Mail, taken *evidence.Attempt, atPrimary []int64) leaveLimit {
 	due := m.Transitions[0].At
-	turn := e.turnAtPrimary(m)
+	turn := turnAtPrimary(config, m)
 	limit := leaveLimit{due + int64(turn), "it had waited " + turn.String() + " for its turn at the primary"}
 	if at := endOfLull(atPrimary, due, stallLimit); at < limit.at {
 		limit = leaveLimit{at, "the primary had accepted nothing for " + stallLimit.String()}
@@ -75,7 +75,7 @@ func (e *Evidence) leaveLimit(m *Mail, taken *evidence.Attempt, atPrimary []int6
 			limit = leaveLimit{a.To, "the primary had deferred it"}
 		}
 	}
-	for _, c := range e.claims(m) {
+	for _, c := range m.claims() {
 		abortAt := min(c.end, c.At+int64(silenceLimit))
 		hung := min(c.end, taken.From)-c.At > slowAttempt
 		if hung && c.At < limit.at+int64(reactionTime) && abortAt > limit.at {
@@ -86,20 +86,20 @@ func (e *Evidence) leaveLimit(m *Mail, taken *evidence.Attempt, atPrimary []int6
 }
 
 // turnAtPrimary takes BACKUP_AFTER from the variables that the harness gave the services.
-func (e *Evidence) turnAtPrimary(m *Mail) time.Duration {
+func turnAtPrimary(config *systemConfig, m *Mail) time.Duration {
 	if m.terms.Urgent {
 		return urgentTurn
 	}
-	if turn, err := time.ParseDuration(e.setting("BACKUP_AFTER")); err == nil {
+	if turn, err := time.ParseDuration(config.variable("BACKUP_AFTER")); err == nil {
 		return turn
 	}
 	return defaultTurn
 }
 
-// acceptances returns when the primary or the backup accepted each email that is no marketing, in order.
-func (e *Evidence) acceptances(byBackup bool) (times []int64) {
-	for i := range e.Attempts {
-		a := &e.Attempts[i]
+// acceptanceTimes returns when the primary or the backup accepted each email that is no marketing, in order.
+func acceptanceTimes(attempts []evidence.Attempt, byBackup bool) (times []int64) {
+	for i := range attempts {
+		a := &attempts[i]
 		if accepted(a) && a.Backup == byBackup && !isSMS(a) && !strings.HasPrefix(a.Key, campaignName("")) {
 			times = append(times, a.To)
 		}
@@ -140,29 +140,29 @@ var backupHasAReason = Check{
 				unanswered = append(unanswered, span{from: a.From, to: a.To + maxAvoidance})
 			}
 		}
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			taken := m.firstTaken()
 			if !m.isDueAtOnce() || taken == nil || !taken.Backup {
-				return
+				continue
 			}
 			r.Looked(1)
 			due := m.Transitions[0].At
 			waited := time.Duration(taken.From - due)
 			// The row's age counts from the beginning of its transaction, which follows the first request.
-			hadItsTurn := time.Duration(taken.From-e.Lifetime(m.Key).From) >= e.turnAtPrimary(m)
+			hadItsTurn := time.Duration(taken.From-e.Mails.Lifetime(m.Key).From) >= turnAtPrimary(e.config, m)
 			followsLostReply := slices.ContainsFunc(unanswered, func(s span) bool { return s.from <= taken.From && s.to >= due })
-			if hadItsTurn || followsLostReply || e.mayAvoidPrimary(due, taken.From) || e.brokenBetween(m, due, taken.From) {
-				return
+			if hadItsTurn || followsLostReply || mayAvoidPrimary(e.faults, due, taken.From) || e.delays.brokenBetween(m, due, taken.From) {
+				continue
 			}
 			r.Slowed(between(due, taken.From), m.Key, "it went to the backup after %s, although the primary worked, and its turn there lasts %s",
-				waited.Round(time.Millisecond), e.turnAtPrimary(m))
-		})
+				waited.Round(time.Millisecond), turnAtPrimary(e.config, m))
+		}
 	},
 }
 
 // mayAvoidPrimary reports a fault of the primary in [from, to], or so shortly before that no probe need have followed.
-func (e *Evidence) mayAvoidPrimary(from, to int64) bool {
-	return e.faultOf(serverMail, func(f *evidence.Fault) bool {
+func mayAvoidPrimary(faults faultLog, from, to int64) bool {
+	return faults.ofServer(serverMail, func(f *evidence.Fault) bool {
 		switch f.Effect {
 		case evidence.Slow:
 			return false

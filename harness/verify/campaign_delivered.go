@@ -10,24 +10,24 @@ var campaignDelivered = Check{
 	Run: func(e *Evidence, r *Report) {
 		var undelivered int
 		var example string
-		during := e.Lifetime("")
-		e.mails(func(m *Mail) {
+		during := e.Mails.Lifetime("")
+		for _, m := range e.Mails.All {
 			if !isMarketing(m) {
-				return
+				continue
 			}
 			r.Looked(1)
-			if !e.missed(m) {
-				return
+			if !e.Ending.undelivered(m) {
+				continue
 			}
 			undelivered++
 			if !m.givenUp() {
 				during = evidence.Span{}
 			}
-			if _, held := e.killedHolder(m); !held {
+			if _, held := killedHolder(e.processes, e.rows, m); !held {
 				example = m.Key
 			}
-		})
-		if excused := e.heldAtKills(isMarketing); undelivered > excused {
+		}
+		if excused := heldAtKills(e, isMarketing); undelivered > excused {
 			r.Slowed(during, example, "%d marketing emails were not delivered, and the kills excuse %d", undelivered, excused)
 		}
 	},

@@ -17,25 +17,24 @@ var cancelIsHonoured = Check{
 	needs:     needsWAL,
 	IfEmpty:   EmptyPasses, // a schedule may have no cancellation
 	Run: func(e *Evidence, r *Report) {
-		receipts := e.receipts()
-		e.mails(func(m *Mail) {
-			if got, ok := receipts[m.Key]; ok {
-				checkInTime(e, m, got, r)
+		for _, m := range e.Mails.All {
+			if got, ok := e.cancellations.receipts[m.Key]; ok {
+				checkInTime(e.clock, e.events, m, got, r)
 			}
 			for i := range m.Transitions {
-				checkAfterCancel(e, m, &m.Transitions[i], r)
+				checkAfterCancel(e.Columns.Mails, m, &m.Transitions[i], r)
 			}
-			checkCancelSeen(e, m, r)
-			checkLateClaims(e, m, r)
+			checkCancelSeen(e.Mails, e.losses, e.Columns.Mails, m, r)
+			checkLateClaims(e.config, e.machine, e.delays, m, r)
 			checkOvertaken(m, r)
-			checkUnstored(e, m, r)
-		})
+			checkUnstored(e.Mails, e.rows, e.cancellations, m, r)
+		}
 	},
 }
 
 // checkAfterCancel finds a transition towards another attempt after a cancellation was committed.
-func checkAfterCancel(e *Evidence, m *Mail, tr *Transition, r *Report) {
-	if !isTrue(tr.Before[e.Columns.Mails.CancelAsked]) {
+func checkAfterCancel(columns MailColumns, m *Mail, tr *Transition, r *Report) {
+	if !isTrue(tr.Before[columns.CancelAsked]) {
 		return
 	}
 	r.Looked(1)
@@ -49,12 +48,12 @@ func checkAfterCancel(e *Evidence, m *Mail, tr *Transition, r *Report) {
 
 // checkCancelSeen finds an acknowledged cancellation that was parked, or that the row does not
 // record. For a SENT or EXPIRED row it came too late.
-func checkCancelSeen(e *Evidence, m *Mail, r *Report) {
+func checkCancelSeen(mails *MailIndex, losses *lossRules, columns MailColumns, m *Mail, r *Report) {
 	if m.cancelAcknowledged() == nil {
 		return
 	}
 	if m.Alerted(alertParked) && !slices.ContainsFunc(m.Topic, inOneBatch) { // the harness lets Postgres reject that record
-		if unread, why := e.parkedUnread(m); unread {
+		if unread, why := losses.parkedUnread(m); unread {
 			r.Breach(m.Key, "%s", why)
 		}
 	}
@@ -63,15 +62,15 @@ func checkCancelSeen(e *Evidence, m *Mail, r *Report) {
 	}
 	r.Looked(1)
 	last := m.Transitions[len(m.Transitions)-1]
-	if (last.To == stDead || last.To == stUnknown) && !isTrue(last.New[e.Columns.Mails.CancelAsked]) {
-		r.Slowed(e.Lifetime(m.Key), m.Key, "its cancellation was acknowledged, and the row is %s and knows nothing of it", last.To)
+	if (last.To == stDead || last.To == stUnknown) && !isTrue(last.New[columns.CancelAsked]) {
+		r.Slowed(mails.Lifetime(m.Key), m.Key, "its cancellation was acknowledged, and the row is %s and knows nothing of it", last.To)
 	}
 }
 
 // checkLateClaims finds an email that was claimed long after its cancellation was acknowledged.
 // The time counts from the row's creation at the earliest, because the cancellation follows the
 // confirmation on the topic.
-func checkLateClaims(e *Evidence, m *Mail, r *Report) {
+func checkLateClaims(config *systemConfig, machine machineLoad, delays *delayCauses, m *Mail, r *Report) {
 	cancel := m.cancelAcknowledged()
 	if cancel == nil || len(m.Transitions) == 0 {
 		return
@@ -84,7 +83,7 @@ func checkLateClaims(e *Evidence, m *Mail, r *Report) {
 	for i := range m.Transitions {
 		at := m.Transitions[i].At
 		w := wait{m.Key, time.Duration(at - since), at}
-		if m.Transitions[i].claim && w.lasted > e.shared(cancelBound, w) && !e.brokenBetween(m, since, at, serverDatabase, serverBroker, serverTopic) {
+		if m.Transitions[i].claim && w.lasted > sharedLimit(config, machine, cancelBound, w) && !delays.brokenBetween(m, since, at, serverDatabase, serverBroker, serverTopic) {
 			r.Missed(since, at, m.Key, "claimed %s after its cancellation had been acknowledged (commit %d)", w.lasted.Round(time.Millisecond), m.Transitions[i].Order)
 		}
 	}
@@ -111,11 +110,11 @@ func checkOvertaken(m *Mail, r *Report) {
 }
 
 // checkInTime finds a claim after the receipt of the email's cancellation.
-func checkInTime(e *Evidence, m *Mail, got receipt, r *Report) {
+func checkInTime(clock runClock, events *eventPath, m *Mail, got receipt, r *Report) {
 	r.Looked(1)
 	for i := range m.Transitions {
 		if tr := &m.Transitions[i]; tr.claim && tr.Order > got.order {
-			r.Slowed(e.piledUp(got.later), m.Key, "claimed (commit %d), although %s (commit %d)", tr.Order, got.how, got.order)
+			r.Slowed(piledUp(clock, events, got.later), m.Key, "claimed (commit %d), although %s (commit %d)", tr.Order, got.how, got.order)
 			return
 		}
 	}
@@ -123,23 +122,23 @@ func checkInTime(e *Evidence, m *Mail, got receipt, r *Report) {
 
 // piledUp returns the span in which slowness can have left the backlog that the email has passed. It is zero if the
 // email passed none.
-func (e *Evidence) piledUp(m *Mail) evidence.Span {
-	if m == nil || !e.passedBacklog(m) {
+func piledUp(clock runClock, events *eventPath, m *Mail) evidence.Span {
+	if m == nil || !events.passedBacklog(m) {
 		return evidence.Span{}
 	}
-	return between(e.Start, m.Transitions[0].At)
+	return between(clock.start, m.Transitions[0].At)
 }
 
 // checkUnstored finds a claim after the receipt of a cancellation that may have left no commit.
-func checkUnstored(e *Evidence, m *Mail, r *Report) {
-	since, how := e.unstoredReceipt(m)
+func checkUnstored(mails *MailIndex, rows *rowLog, cancellations *cancellationLog, m *Mail, r *Report) {
+	since, how := cancellations.unstoredReceipt(m)
 	if how == "" {
 		return
 	}
 	r.Looked(1)
 	for i := range m.Transitions {
-		if tr := &m.Transitions[i]; tr.claim && e.began(tr) > since {
-			r.Slowed(e.heldInMemory(m, tr), m.Key, "claimed (commit %d), although %s", tr.Order, how)
+		if tr := &m.Transitions[i]; tr.claim && rows.began(tr) > since {
+			r.Slowed(heldInMemory(mails, m, tr), m.Key, "claimed (commit %d), although %s", tr.Order, how)
 			return
 		}
 	}
@@ -147,9 +146,9 @@ func checkUnstored(e *Evidence, m *Mail, r *Report) {
 
 // heldInMemory returns the span in which a rebalance can have taken a cancellation from the consumer that had read it.
 // It is zero for one that came by HTTP or SQL.
-func (e *Evidence) heldInMemory(m *Mail, claim *Transition) evidence.Span {
+func heldInMemory(mails *MailIndex, m *Mail, claim *Transition) evidence.Span {
 	if cancel := m.cancelAcknowledged(); cancel != nil && cancel.Terms.Way.IsAnswered() {
 		return evidence.Span{}
 	}
-	return between(e.Lifetime(m.Key).From, claim.At)
+	return between(mails.Lifetime(m.Key).From, claim.At)
 }

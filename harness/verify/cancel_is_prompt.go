@@ -14,29 +14,29 @@ var cancelIsPrompt = Check{
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			cancel := m.cancelAcknowledged()
 			if cancel == nil || m.terms.Urgent {
-				return
+				continue
 			}
 			r.Looked(1)
 			for i := range m.Transitions {
-				if tr := &m.Transitions[i]; tr.claim && e.reportLateClaim(m, tr, cancel.Return, r) {
-					return
+				if tr := &m.Transitions[i]; tr.claim && reportLateClaim(e.rows, e.events, m, tr, cancel.Return, r) {
+					break
 				}
 			}
-		})
+		}
 	},
 }
 
 // reportLateClaim reports the claim if it came too long after the acknowledgement, and says whether it did.
-func (e *Evidence) reportLateClaim(m *Mail, claim *Transition, acknowledged int64, r *Report) bool {
-	claimed := e.began(claim)
+func reportLateClaim(rows *rowLog, events *eventPath, m *Mail, claim *Transition, acknowledged int64, r *Report) bool {
+	claimed := rows.began(claim)
 	after := time.Duration(claimed - acknowledged)
 	if after <= cancelLimit {
 		return false
 	}
-	heldUp := e.path().cancelHeldUp(m, acknowledged, claimed)
+	heldUp := events.cancelHeldUp(m, acknowledged, claimed)
 	if after-heldUp <= cancelLimit {
 		return false
 	}

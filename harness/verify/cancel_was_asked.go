@@ -17,9 +17,9 @@ var cancelWasAsked = Check{
 				cancels[o.Booking] = append(cancels[o.Booking], o)
 			}
 		}
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			r.Looked(1)
-			asked := e.cancelAskedAt(m, cancels)
+			asked := cancelAskedAt(m, cancels)
 			for i := range m.Transitions {
 				tr := &m.Transitions[i]
 				column := e.Columns.Mails.CancelAsked
@@ -32,14 +32,14 @@ var cancelWasAsked = Check{
 					r.Breach(m.Key, "%s → %s, marked as cancelling %d ms before anybody cancelled it (commit %d)", orNone(tr.From), tr.To, (asked-tr.At)/1e6, tr.Order)
 				}
 			}
-		})
+		}
 	},
 }
 
 // cancelAskedAt is the earliest time at which a cancellation can have concerned the
 // email, math.MaxInt64 if none can. A cancellation that was answered before the email
 // was asked for was about an older one of the same booking.
-func (e *Evidence) cancelAskedAt(m *Mail, cancels map[string][]*evidence.Op) int64 {
+func cancelAskedAt(m *Mail, cancels map[string][]*evidence.Op) int64 {
 	asked := m.firstCancel()
 	request := m.request()
 	for _, row := range m.Rows {

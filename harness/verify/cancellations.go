@@ -12,6 +12,18 @@ import (
 // it. The system's own record of that is no evidence here: a defect may lose it. The order of
 // commits and of the topic says when it was received, and no clock is involved.
 
+// cancellationLog says when the mail service had received the cancellation of an email.
+type cancellationLog struct {
+	// receipts are by the key of the email. An email without one has no known receipt.
+	receipts map[string]receipt
+	topic    []evidence.TopicRecord
+
+	clock  runClock
+	config *systemConfig
+	mails  *MailIndex
+	delays *delayCauses
+}
+
 // receipt is a commit in the emails' database before which a cancellation was received.
 type receipt struct {
 	order int64
@@ -20,39 +32,38 @@ type receipt struct {
 	later *Mail
 }
 
-// receipts returns them by the key of the email. An email without one has no known receipt.
-func (e *Evidence) receipts() map[string]receipt {
-	all := e.receiptsByTopic()
-	e.addReceiptsByCommit(all)
-	e.mails(func(m *Mail) {
-		if got, ok := all[m.terms.Reminds]; ok {
-			all[m.Key] = got
+// findReceipts fills in the receipts. A reminder has that of its ticket.
+func (cancellations *cancellationLog) findReceipts(rows *rowLog, orders OrderColumns, changes []evidence.Change) {
+	cancellations.receipts = map[string]receipt{}
+	cancellations.addReceiptsByTopic(rows)
+	cancellations.addReceiptsByCommit(orders, changes)
+	for _, m := range cancellations.mails.All {
+		if got, ok := cancellations.receipts[m.terms.Reminds]; ok {
+			cancellations.receipts[m.Key] = got
 		}
-	})
-	return all
+	}
 }
 
 // addReceiptsByCommit is for a system that cancels an order and its emails in one transaction.
-func (e *Evidence) addReceiptsByCommit(all map[string]receipt) {
-	c := e.Columns.Orders
+func (cancellations *cancellationLog) addReceiptsByCommit(orders OrderColumns, changes []evidence.Change) {
 	cancelled := map[[2]string]int64{} // database and order → commit
-	for i := range e.Changes {
-		ch := &e.Changes[i]
-		if ch.Table != c.Table || ch.New[c.Status] != stCancelled {
+	for i := range changes {
+		ch := &changes[i]
+		if ch.Table != orders.Table || ch.New[orders.Status] != stCancelled {
 			continue
 		}
-		if id := [2]string{ch.Database, ch.New[c.ID]}; cancelled[id] == 0 {
+		if id := [2]string{ch.Database, ch.New[orders.ID]}; cancelled[id] == 0 {
 			cancelled[id] = ch.Order
 		}
 	}
-	e.mails(func(m *Mail) {
+	for _, m := range cancellations.mails.All {
 		if m.Campaign != "" || len(m.Rows) == 0 || len(m.Transitions) == 0 {
-			return
+			continue
 		}
 		if order := cancelled[[2]string{m.Transitions[0].Database, m.Rows[0].Booking}]; order > 0 {
-			all[m.Key] = receipt{order: order, how: "its order had been cancelled"}
+			cancellations.receipts[m.Key] = receipt{order: order, how: "its order had been cancelled"}
 		}
-	})
+	}
 }
 
 // readUpTo says that a partition had been read up to an offset at a commit.
@@ -61,44 +72,42 @@ type readUpTo struct {
 	key           string // of the email that shows it
 }
 
-// receiptsByTopic uses that a partition is read in order: when an email is claimed, the
+// addReceiptsByTopic uses that a partition is read in order: when an email is claimed, the
 // cancellations that stand before its first event have been received. That does not hold in a run
 // with backlogs, where a ticket may overtake the cancellations of other bookings.
-func (e *Evidence) receiptsByTopic() map[string]receipt {
-	all := map[string]receipt{}
-	if e.Meta.Params[evidence.ParamKafkaBatch] != "" {
-		return all
+func (cancellations *cancellationLog) addReceiptsByTopic(rows *rowLog) {
+	if cancellations.config.Params[evidence.ParamKafkaBatch] != "" {
+		return
 	}
-	progress := e.topicProgress()
-	e.mails(func(m *Mail) {
+	progress := cancellations.topicProgress(rows)
+	for _, m := range cancellations.mails.All {
 		i := slices.IndexFunc(m.Topic, func(rec *evidence.TopicRecord) bool { return cancelRecord(rec) && (rec.Producer == "" || m.direct()) })
 		if i < 0 || m.Alerted(alertParked) { // a parked cancellation waits for an operator
-			return
+			continue
 		}
 		read := progress[m.Topic[i].Partition]
 		n, _ := slices.BinarySearchFunc(read, m.Topic[i].Offset+1, func(r readUpTo, offset int64) int { return cmp.Compare(r.offset, offset) })
 		if n < len(read) {
-			all[m.Key] = receipt{read[n].order, fmt.Sprintf("the mail service had read its cancellation: it had claimed %s, whose event follows it on the topic", read[n].key), e.Mails[read[n].key]}
+			cancellations.receipts[m.Key] = receipt{read[n].order, fmt.Sprintf("the mail service had read its cancellation: it had claimed %s, whose event follows it on the topic", read[n].key), cancellations.mails.ByKey[read[n].key]}
 		}
-	})
-	return all
+	}
 }
 
 // topicProgress returns for each partition, by offset, the first commit that shows that this offset
 // had been read.
-func (e *Evidence) topicProgress() map[int32][]readUpTo {
+func (cancellations *cancellationLog) topicProgress(rows *rowLog) map[int32][]readUpTo {
 	progress := map[int32][]readUpTo{}
-	e.mails(func(m *Mail) {
+	for _, m := range cancellations.mails.All {
 		first := m.firstRecord()
 		if first == nil || m.direct() { // its row may have come by HTTP
-			return
+			continue
 		}
 		// The sweeper can recover a row while its batch is not finished.
-		i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.claim || e.recovers(&tr) })
+		i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.claim || rows.recovers(&tr) })
 		if i >= 0 && m.Transitions[i].claim {
 			progress[first.Partition] = append(progress[first.Partition], readUpTo{first.Offset, m.Transitions[i].Order, m.Key})
 		}
-	})
+	}
 	for _, read := range progress {
 		slices.SortFunc(read, func(a, b readUpTo) int { return cmp.Compare(a.offset, b.offset) })
 		for i := len(read) - 2; i >= 0; i-- {
@@ -111,22 +120,22 @@ func (e *Evidence) topicProgress() map[int32][]readUpTo {
 }
 
 // unstoredReceipt returns since when the mail service had a cancellation of the message, and what shows it.
-func (e *Evidence) unstoredReceipt(m *Mail) (since int64, how string) {
-	if e.readWithItsCancellation(m) {
-		return e.Start, "its cancellation was in the Kafka batch of its request"
+func (cancellations *cancellationLog) unstoredReceipt(m *Mail) (since int64, how string) {
+	if cancellations.readWithItsCancellation(m) {
+		return cancellations.clock.start, "its cancellation was in the Kafka batch of its request"
 	}
 	if first := slices.IndexFunc(m.Ops, asks); first >= 0 && slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool {
 		return o.Name == "cancel" && o.Outcome == evidence.OpOK && o.Terms.Way.IsAnswered() && o.Return < m.Ops[first].Call
 	}) {
-		return e.Start, "the mail service had acknowledged its cancellation before it was asked for"
+		return cancellations.clock.start, "the mail service had acknowledged its cancellation before it was asked for"
 	}
-	for _, named := range []*Mail{m, m.reminds, e.Mails[m.terms.Event]} {
+	for _, named := range []*Mail{m, m.reminds, cancellations.mails.ByKey[m.terms.Event]} {
 		if named == nil {
 			continue
 		}
 		if i := slices.IndexFunc(named.Ops, func(o *evidence.Op) bool { return o.Name == evidence.OpCancelFailed }); i >= 0 {
 			at := named.Ops[i].Call
-			return at + sameInstant, fmt.Sprintf("Postgres had rejected the cancellation of %s by %s", named.Key, e.ms(at))
+			return at + sameInstant, fmt.Sprintf("Postgres had rejected the cancellation of %s by %s", named.Key, cancellations.clock.ms(at))
 		}
 	}
 	return 0, ""
@@ -135,26 +144,26 @@ func (e *Evidence) unstoredReceipt(m *Mail) (since int64, how string) {
 func inOneBatch(rec *evidence.TopicRecord) bool { return rec.Producer == evidence.ProducerOneBatch }
 
 // readWithItsCancellation reports a request that only came in one batch with its cancellation, and behind no backlog.
-func (e *Evidence) readWithItsCancellation(m *Mail) bool {
+func (cancellations *cancellationLog) readWithItsCancellation(m *Mail) bool {
 	first := m.firstRecord()
 	if first == nil || !inOneBatch(first) || cancelRecord(first) || len(m.Transitions) == 0 {
 		return false
 	}
-	from, to, records := e.readUntil(first), m.Transitions[0].At, 0
-	for i := range e.Final.Topic {
-		if at := e.Final.Topic[i].At; at >= from && at <= to {
+	from, to, records := cancellations.readUntil(first), m.Transitions[0].At, 0
+	for i := range cancellations.topic {
+		if at := cancellations.topic[i].At; at >= from && at <= to {
 			records++
 		}
 	}
 	// After a fault of a process or of Kafka, old records are read again.
-	return records < e.pollRecords() && !e.brokenBetween(m, first.At, to, serverTopic)
+	return records < cancellations.config.pollRecords() && !cancellations.delays.brokenBetween(m, first.At, to, serverTopic)
 }
 
 // readUntil returns the time of the latest record in the partition of rec that had its row when rec was written.
-func (e *Evidence) readUntil(rec *evidence.TopicRecord) (at int64) {
-	for i := range e.Final.Topic {
-		other := &e.Final.Topic[i]
-		m := e.Mails[other.Key]
+func (cancellations *cancellationLog) readUntil(rec *evidence.TopicRecord) (at int64) {
+	for i := range cancellations.topic {
+		other := &cancellations.topic[i]
+		m := cancellations.mails.ByKey[other.Key]
 		if m != nil && other.Partition == rec.Partition && !m.direct() && m.firstRecord() == other && len(m.Transitions) > 0 && m.Transitions[0].At < rec.At {
 			at = max(at, other.At)
 		}

@@ -20,12 +20,12 @@ var channelsAreIndependent = Check{
 	needs:     needsWAL,
 	IfEmpty:   EmptyPasses,
 	Run: func(e *Evidence, r *Report) {
-		for i := range e.Faults {
-			f := &e.Faults[i]
+		for i := range e.faults {
+			f := &e.faults[i]
 			if f.Outcome != evidence.Installed || !slices.Contains([]evidence.Effect{evidence.Down, evidence.Stalled, evidence.Slow}, f.Effect) {
 				continue
 			}
-			waits := e.waitsBeside(f)
+			waits := waitsBeside(e.Mails, e.delays, f)
 			r.Looked(len(waits))
 			late := slices.DeleteFunc(slices.Clone(waits), func(w wait) bool { return w.lasted <= besideOutage })
 			if len(waits) >= leastBeside && 2*len(late) > len(waits) {
@@ -38,19 +38,19 @@ var channelsAreIndependent = Check{
 
 // waitsBeside returns the waits of the other channel's messages that became due during a provider's
 // fault, early enough to be late because of it.
-func (e *Evidence) waitsBeside(f *evidence.Fault) (waits []wait) {
+func waitsBeside(mails *MailIndex, delays *delayCauses, f *evidence.Fault) (waits []wait) {
 	if !f.Breaks(serverMail) && !f.Breaks(evidence.SMSProvider) {
 		return nil
 	}
-	e.mails(func(m *Mail) {
+	for _, m := range mails.All {
 		claim := m.firstClaim()
 		if claim == nil || m.Campaign != "" || !m.SendAfter.IsZero() || f.Breaks(m.provider()) {
-			return
+			continue
 		}
 		due := m.Transitions[0].At
-		if due >= f.Start && due <= f.End-int64(besideOutage) && !e.brokenBetween(m, due, claim.At, serverDatabase, serverBroker, m.provider()) {
+		if due >= f.Start && due <= f.End-int64(besideOutage) && !delays.brokenBetween(m, due, claim.At, serverDatabase, serverBroker, m.provider()) {
 			waits = append(waits, wait{m.Key, time.Duration(claim.At - due), claim.At})
 		}
-	})
+	}
 	return waits
 }

@@ -1,6 +1,10 @@
 package verify
 
-import "slices"
+import (
+	"slices"
+
+	"mailproof/harness/evidence"
+)
 
 // Check is one thing that must hold in a run.
 type Check struct {
@@ -37,10 +41,10 @@ type Outcome struct {
 
 // Evaluate runs the check, and adds what it measures to figures.
 func (c Check) Evaluate(e *Evidence, figures *Figures) Outcome {
-	if why := e.missing(c.needs); why != "" {
+	if why := missingEvidence(e.Columns.Mails, e.Changes, e.Final, c.needs); why != "" {
 		return Outcome{Skipped: why}
 	}
-	r := &Report{Figures: figures, check: c.Name, evidence: e}
+	r := &Report{Figures: figures, check: c.Name, slowness: e.slowness}
 	c.Run(e, r)
 	if c.IfEmpty == EmptyIsInvalid && r.out.Looked == 0 && !r.HasFindings() {
 		r.Find(Invalid, "", "the run holds nothing that this check looks at")
@@ -86,34 +90,27 @@ const (
 	needsQueues  evidenceKind = "queues"
 )
 
-// missing says what is not there; "" when it is.
-func (e *Evidence) missing(kind evidenceKind) string {
+// missingEvidence says what is not there; "" when it is.
+func missingEvidence(columns MailColumns, changes []evidence.Change, final *evidence.Final, kind evidenceKind) string {
 	switch kind {
 	case needsWAL:
-		if !e.hasWAL() {
-			return "no changes of " + e.Columns.Mails.Table + " were recorded"
+		if !hasWAL(columns, changes) {
+			return "no changes of " + columns.Table + " were recorded"
 		}
 	case needsOutbox:
-		if e.Final == nil || e.Final.Outbox == nil {
+		if final == nil || final.Outbox == nil {
 			return "the outbox was not recorded"
 		}
 	case needsTopic:
-		if e.Final == nil || e.Final.Topic == nil {
+		if final == nil || final.Topic == nil {
 			return "the event topic was not recorded"
 		}
 	case needsQueues:
-		if e.Final == nil || e.Final.Queues == nil {
+		if final == nil || final.Queues == nil {
 			return "the broker's queues were not recorded"
 		}
 	}
 	return ""
-}
-
-// mails calls f for each email in the order of keys.
-func (e *Evidence) mails(f func(m *Mail)) {
-	for _, key := range e.Keys {
-		f(e.Mails[key])
-	}
 }
 
 // choose picks the checks that a run names; all but the namedOnly ones when it names none.

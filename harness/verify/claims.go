@@ -48,3 +48,11 @@ const askedBefore = int64(time.Second)
 // slowAttempt is how long an attempt takes before a sender may postpone other emails to its
 // domain.
 const slowAttempt = int64(time.Second)
+
+// retrySlack is needed because the mail server records the end of an attempt after writing the
+// reply. On a busy machine the client may act first.
+const retrySlack = 50 * time.Millisecond
+
+// dotTolerance is the time allowed between a worker's lease check and the mail server's reading
+// of the dot. It covers scheduling on a busy machine, and the conversion between two clocks.
+const dotTolerance = time.Second

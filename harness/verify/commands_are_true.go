@@ -19,7 +19,7 @@ var commandsAreTrue = Check{
 			switch r.Looked(1); {
 			case o.Outcome == evidence.OpFail:
 				r.Slowed(between(o.Call, o.Return), "", "%s", o.Err)
-			case o.Outcome == evidence.OpUnknown && !e.brokenSince(o.Call-pausedAfterOutage/2):
+			case o.Outcome == evidence.OpUnknown && !brokenSince(e.faults, o.Call-pausedAfterOutage/2):
 				r.Missed(o.Call-pausedAfterOutage, o.Return, "", "%s", o.Err)
 			}
 		}
@@ -27,8 +27,8 @@ var commandsAreTrue = Check{
 }
 
 // brokenSince reports a fault of a process, or of a server that commands need, which had not ended by then.
-func (e *Evidence) brokenSince(since int64) bool {
-	return slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool {
+func brokenSince(faults faultLog, since int64) bool {
+	return slices.ContainsFunc(faults, func(f evidence.Fault) bool {
 		return f.End > since && f.Effect != evidence.Input && !f.Breaks(serverMail) && !f.Breaks(evidence.SMSProvider)
 	})
 }

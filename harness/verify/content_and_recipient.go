@@ -14,14 +14,14 @@ var contentAndRecipient = Check{
 	Name:      "content-and-recipient",
 	Statement: "An email goes to the customer who booked, and its headers, text and HTML are what that request asks for. Its row names that booking. If its template is the user's, the wording is not compared: the email has the right headers and the requested attachments, and holds no value of another customer.",
 	Run: func(e *Evidence, r *Report) {
-		owners := e.ownersOfWords()
-		e.mails(func(m *Mail) {
+		owners := ownersOfWords(e.config, e.Mails)
+		for _, m := range e.Mails.All {
 			o := m.request()
 			if o == nil {
-				return
+				continue
 			}
-			usersWording := e.hasUserTemplate(o)
-			if how := e.templateRefusal(m); how != "" {
+			usersWording := e.config.hasUserTemplate(o)
+			if how := templateRefusal(e.config, m); how != "" {
 				r.Find(Invalid, m.Key, "the request for the template %s was %s", o.Email.Template, how)
 			}
 			for _, a := range m.Attempts {
@@ -34,9 +34,9 @@ var contentAndRecipient = Check{
 				case o.Email != nil && m.SMS():
 					checkSMS(m, o.Email, a, usersWording, r)
 				case o.Email != nil:
-					e.checkWholeEmail(m, o, a, r)
+					checkWholeEmail(e.clock, e.config, m, o, a, r)
 				default: // an earlier release, or a target that names only some words
-					checkSubject(e, m, o, a, r)
+					checkSubject(e.config, m, o, a, r)
 					checkTexts(m, o, a, r)
 				}
 				if usersWording {
@@ -50,7 +50,7 @@ var contentAndRecipient = Check{
 					r.Breach(m.Key, "its row names booking %s, it was asked for by booking %s", row.Booking, o.Booking)
 				}
 			}
-		})
+		}
 	},
 }
 
@@ -89,8 +89,8 @@ func checkTexts(m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
 
 // checkSubject checks that the subject names the email's booking, if the target promises that.
 // Key and recipient do not show that a customer received another customer's ticket.
-func checkSubject(e *Evidence, m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
-	if e.Meta.Params[evidence.ParamSubject] != "booking" || a.DotAt == 0 {
+func checkSubject(config *systemConfig, m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
+	if config.Params[evidence.ParamSubject] != "booking" || a.DotAt == 0 {
 		return
 	}
 	mark := cmp.Or(o.Booking, o.Recipient)

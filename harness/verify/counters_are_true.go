@@ -21,12 +21,12 @@ var countersAreTrue = Check{
 		}
 		becameSent, claims, attempts, replies := 0, 0, 0, 0
 		alerts := map[string]int{}
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for i := range m.Transitions {
 				if m.Transitions[i].claim {
 					claims++
 				}
-				if m.Transitions[i].From == stSending && m.Transitions[i].To == stSent && !m.sentByCallback() {
+				if m.Transitions[i].From == stSending && m.Transitions[i].To == stSent && !sentByCallback(m) {
 					becameSent++
 				}
 			}
@@ -39,24 +39,24 @@ var countersAreTrue = Check{
 			for _, a := range m.Alerts {
 				alerts[a.Kind]++
 			}
-		})
+		}
 		// A reply may be written to a client that has just given up.
-		e.checkCounter(r, "sends_total", `outcome="accepted"`, min(becameSent, replies), replies)
+		checkCounter(e, r, "sends_total", `outcome="accepted"`, min(becameSent, replies), replies)
 		// A claim whose answer came too late is given back: no worker has learned that it was won.
-		e.checkCounter(r, "claims_total", `answer="won"`, min(claims, attempts), claims)
+		checkCounter(e, r, "claims_total", `answer="won"`, min(claims, attempts), claims)
 		if len(e.Final.Pending) > 0 {
 			return // alerts may have been raised between the two readings
 		}
-		raised := e.alertsInLog()
+		raised := alertsInLog(e.Changes)
 		for _, kind := range slices.Sorted(maps.Keys(alerts)) {
-			e.checkCounter(r, "alerts_total", fmt.Sprintf("kind=%q", kind), alerts[kind], max(alerts[kind], raised[kind]))
+			checkCounter(e, r, "alerts_total", fmt.Sprintf("kind=%q", kind), alerts[kind], max(alerts[kind], raised[kind]))
 		}
 	},
 }
 
 // sentByCallback reports an SMS whose worker may not have seen it accepted. Twilio's status callback
 // makes it SENT all the same.
-func (m *Mail) sentByCallback() bool {
+func sentByCallback(m *Mail) bool {
 	if len(m.Attempts) == 0 {
 		return false
 	}
@@ -65,10 +65,10 @@ func (m *Mail) sentByCallback() bool {
 }
 
 // alertsInLog counts the alerts of each kind. The log also has those that were raised after the table was read, and before the counters.
-func (e *Evidence) alertsInLog() map[string]int {
+func alertsInLog(changes []evidence.Change) map[string]int {
 	raised := map[string]int{}
-	for i := range e.Changes {
-		if c := &e.Changes[i]; c.Table == "public.alerts" && c.Op == "INSERT" {
+	for i := range changes {
+		if c := &changes[i]; c.Table == "public.alerts" && c.Op == "INSERT" {
 			raised[c.New["kind"]]++
 		}
 	}
@@ -76,7 +76,7 @@ func (e *Evidence) alertsInLog() map[string]int {
 }
 
 // checkCounter checks that the sum of all series with the label lies in [least, most].
-func (e *Evidence) checkCounter(r *Report, counter, label string, least, most int) {
+func checkCounter(e *Evidence, r *Report, counter, label string, least, most int) {
 	sum, has := 0.0, false
 	for name, n := range e.Final.Counters {
 		if strings.Contains(name, counter+"{") && strings.Contains(name, label) {
@@ -87,7 +87,7 @@ func (e *Evidence) checkCounter(r *Report, counter, label string, least, most in
 		return
 	}
 	r.Looked(1)
-	if e.workerAffected(e.Start, e.Final.At) || len(e.Final.Pending) > 0 || e.busy() {
+	if e.delays.workerAffected(e.clock.start, e.Final.At) || len(e.Final.Pending) > 0 || e.Ending.busy() {
 		least = 0 // what a process counts last dies with it; the log goes on after the counters are read
 	}
 	const text = "%s{%s} counts %.0f; the evidence holds %d to %d"
@@ -95,6 +95,6 @@ func (e *Evidence) checkCounter(r *Report, counter, label string, least, most in
 	case int(sum) > most:
 		r.Breach("", text, counter, label, sum, least, most)
 	case int(sum) < least: // a statement may commit after its timeout
-		r.Slowed(e.Lifetime(""), "", text, counter, label, sum, least, most)
+		r.Slowed(e.Mails.Lifetime(""), "", text, counter, label, sum, least, most)
 	}
 }

@@ -27,15 +27,15 @@ type Counts struct {
 
 func countMails(e *Evidence) Counts {
 	var c, campaign Counts
-	e.mails(func(m *Mail) {
+	for _, m := range e.Mails.All {
 		if m.Campaign == "" {
 			c.add(e, m)
-			return
+			continue
 		}
 		campaign.add(e, m)
 		c.Campaign = &campaign
-	})
-	c.Due = e.due()
+	}
+	c.Due = mustBeDelivered(e)
 	return c
 }
 
@@ -53,7 +53,7 @@ func (c *Counts) add(e *Evidence, m *Mail) {
 		c.Delivered++
 		c.Duplicates += stored - 1
 	}
-	if lost, _ := e.lost(m); lost && !e.isOnlyLate(m) {
+	if lost, _ := e.losses.lost(m); lost && !e.losses.isOnlyLate(m) {
 		c.Lost++
 	}
 	switch m.State() {
@@ -89,16 +89,16 @@ func latency(e *Evidence) Latency {
 // [from, to), both on the run's time base.
 func LatencyBetween(e *Evidence, from, to int64) Latency {
 	var samples []float64
-	e.mails(func(m *Mail) {
+	for _, m := range e.Mails.All {
 		o := m.request()
 		if m.Campaign != "" || o == nil || o.Outcome != evidence.OpOK || o.Intended < from || o.Intended >= to {
-			return
+			continue
 		}
 		if !m.Delivered() && m.MayBeCancelled() {
-			return
+			continue
 		}
 		samples = append(samples, delay(m, o))
-	})
+	}
 	slices.SortFunc(samples, cmp.Compare[float64])
 	return percentiles(samples)
 }

@@ -21,22 +21,22 @@ var delayIsBounded = Check{
 		}
 		var late []wait
 		var bound string
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			taken := m.firstTaken()
 			if !m.isDueAtOnce() || taken == nil || hitDomains[domain(taken.Recipient)] {
-				return
+				continue
 			}
 			due := m.Transitions[0].At
-			limit, cause := e.delayBound(taken.From)
-			if limit == 0 || e.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
-				return
+			limit, cause := delayBound(e.faults, taken.From)
+			if limit == 0 || e.delays.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
+				continue
 			}
 			r.Looked(1)
 			if waited := time.Duration(taken.From - due); waited > limit {
 				late = append(late, wait{m.Key, waited, taken.From})
 				bound = fmt.Sprintf("%s may delay it by %s", cause, limit)
 			}
-		})
+		}
 		if len(late) >= minLateUntouched {
 			w := late[len(late)-1]
 			r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d emails were late; this one reached the mail server after %s, and %s",
@@ -47,9 +47,9 @@ var delayIsBounded = Check{
 
 // delayBound returns the longest [evidence.Harm.MaxDelay] of the mail server's faults that had begun by a time, and its fault.
 // It returns 0 if there was none, or if one of them has no bound.
-func (e *Evidence) delayBound(until int64) (limit time.Duration, cause string) {
-	for i := range e.Faults {
-		f := &e.Faults[i]
+func delayBound(faults faultLog, until int64) (limit time.Duration, cause string) {
+	for i := range faults {
+		f := &faults[i]
 		if !mayHaveActed(f) || !f.Breaks(serverMail) || f.Start > until {
 			continue
 		}

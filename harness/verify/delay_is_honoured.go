@@ -7,21 +7,21 @@ var delayIsHonoured = Check{
 	Statement: "No message is claimed, and none reaches its provider, before the send_after of its request (C-13).",
 	IfEmpty:   EmptyPasses,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if m.SendAfter.IsZero() || m.Campaign != "" { // retry-discipline has campaigns
-				return
+				continue
 			}
 			r.Looked(1)
 			if len(m.Attempts) > 0 {
 				a := m.Attempts[0]
-				if early := e.Monotonic(m.SendAfter) - a.From; early > sameInstant {
+				if early := e.clock.monotonic(m.SendAfter) - a.From; early > sameInstant {
 					r.Breach(m.Key, "attempt %d began %s before its send_after", a.ID, time.Duration(early).Round(time.Millisecond))
-					return
+					continue
 				}
 			}
 			if tr := m.firstClaim(); tr != nil && tr.CommitAt.Before(m.SendAfter) {
 				r.Breach(m.Key, "claimed %s before its send_after (commit %d)", m.SendAfter.Sub(tr.CommitAt).Round(time.Millisecond), tr.Order)
 			}
-		})
+		}
 	},
 }

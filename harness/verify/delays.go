@@ -7,74 +7,82 @@ import (
 	"mailproof/harness/evidence"
 )
 
+// delayCauses say whether a fault or a restart can have delayed an email. A time limit holds only where none can.
+type delayCauses struct {
+	clock     runClock
+	faults    faultLog
+	processes *processLog
+	events    *eventPath
+}
+
 // brokenBetween reports a fault of a process or of these servers in [from, to] that can delay
 // the email. Duplicate records and marketing emails are only load.
-func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...evidence.Server) bool {
+func (delays *delayCauses) brokenBetween(m *Mail, from, to int64, servers ...evidence.Server) bool {
 	const restart = int64(5 * time.Second) // a process that was killed needs time to start
-	for _, l := range e.lives {
+	for _, l := range delays.processes.lives {
 		if l.interrupted(from-restart, to) {
 			return true
 		}
 	}
-	if e.restartingBetween(from, to) {
+	if delays.processes.restartingBetween(from, to) {
 		return true
 	}
 	for _, server := range servers {
 		// What waited meanwhile needs up to as long again to be sent.
-		if e.faultOf(server, func(f *evidence.Fault) bool {
+		if delays.faults.ofServer(server, func(f *evidence.Fault) bool {
 			return m.DelayedBy(f) && f.Start <= to && 2*f.End-f.Start+restart >= from
 		}) != nil {
 			return true
 		}
 	}
-	return e.namedByFault(m) || e.cutShortDuring(from, to) != nil || e.excusing(evidence.BusyMachine, overlaps(from, to)) != nil
+	return delays.faults.anyNames(m) || delays.faults.cutShortDuring(from, to) != nil || delays.faults.excusing(evidence.BusyMachine, overlaps(from, to)) != nil
 }
 
 // touched reports a message that a fault aims at, or that its provider refused. A fault that can delay everybody
 // touches all later messages too, because nothing says how long its backlog lasts.
-func (e *Evidence) touched(m *Mail, until int64) bool {
-	aimedAt := e.installed(func(f *evidence.Fault) bool { return f.Delays != nil && m.DelayedBy(f) }) != nil
+func (delays *delayCauses) touched(m *Mail, until int64) bool {
+	aimedAt := delays.faults.installed(func(f *evidence.Fault) bool { return f.Delays != nil && m.DelayedBy(f) }) != nil
 	return aimedAt || slices.ContainsFunc(m.Attempts, refused) ||
-		e.brokenBetween(m, e.Start, until, serverDatabase, serverBroker, serverTopic, m.provider())
+		delays.brokenBetween(m, delays.clock.start, until, serverDatabase, serverBroker, serverTopic, m.provider())
 }
 
 // workerAffected reports a fault in [from, to] that can keep a worker from finishing
 // an attempt or recording it: of a process that sends, or of the database.
-func (e *Evidence) workerAffected(from, to int64) bool {
-	return slices.ContainsFunc(e.senders, func(name string) bool { return e.lives[name].interrupted(from, to) }) ||
-		e.excusing(evidence.FailedWrite, overlaps(from, to)) != nil
+func (delays *delayCauses) workerAffected(from, to int64) bool {
+	return slices.ContainsFunc(delays.processes.senders, func(name string) bool { return delays.processes.lives[name].interrupted(from, to) }) ||
+		delays.faults.excusing(evidence.FailedWrite, overlaps(from, to)) != nil
 }
 
 // mayLoseMessage reports a fault in [from, to] that can lose an email's message or worker. It may affect a sending
 // process, the database or the broker.
-func (e *Evidence) mayLoseMessage(m *Mail, from, to int64) bool {
-	for _, name := range e.senders {
-		if e.lives[name].interrupted(from, to) {
+func (delays *delayCauses) mayLoseMessage(m *Mail, from, to int64) bool {
+	for _, name := range delays.processes.senders {
+		if delays.processes.lives[name].interrupted(from, to) {
 			return true
 		}
 	}
-	return e.excusing(evidence.LostMessage, overlaps(from, to)) != nil || e.cutShortDuring(from, to) != nil || e.namedByFault(m)
+	return delays.faults.excusing(evidence.LostMessage, overlaps(from, to)) != nil || delays.faults.cutShortDuring(from, to) != nil || delays.faults.anyNames(m)
 }
 
 // ticketTime returns the time from the acknowledged confirmation to the first claim. If the
 // run's faults say which emails they delay, it measures to the delivery instead. ok is false if
 // a fault may have delayed the email.
-func (e *Evidence) ticketTime(m *Mail) (w wait, ok bool) {
+func (delays *delayCauses) ticketTime(m *Mail) (w wait, ok bool) {
 	o := m.request()
 	i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.claim })
 	if o == nil || i < 0 || !m.Confirmed() {
 		return wait{}, false
 	}
 	at := m.Transitions[i].At
-	selective := slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return f.Delays != nil })
+	selective := slices.ContainsFunc(delays.faults, func(f evidence.Fault) bool { return f.Delays != nil })
 	if copies := m.Copies(); selective && len(copies) > 0 {
 		at = copies[0].DotAt
 	}
 	due := max(o.Return, unlockedAt(m, at))
 	if !m.SendAfter.IsZero() {
-		due = max(due, e.Monotonic(m.SendAfter)+int64(e.releaseDelay(m)))
+		due = max(due, delays.clock.monotonic(m.SendAfter)+int64(delays.events.releaseDelay(m)))
 	}
-	return wait{m.Key, time.Duration(at - due), at}, !e.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, m.provider())
+	return wait{m.Key, time.Duration(at - due), at}, !delays.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, m.provider())
 }
 
 // unlockedAt returns the end of the last transaction that can have kept a worker from the email before at; 0 for none.

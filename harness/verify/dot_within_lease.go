@@ -9,10 +9,6 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// dotTolerance is the time allowed between a worker's lease check and the mail server's reading
-// of the dot. It covers scheduling on a busy machine, and the conversion between two clocks.
-const dotTolerance = time.Second
-
 // dotWithinLease finds a worker that sends without checking its lease after a pause. Under
 // at-least-once, duplicates-explained must excuse that duplicate.
 //
@@ -25,11 +21,11 @@ var dotWithinLease = Check{
 	needs:     needsWAL,
 	IfEmpty:   EmptyPasses, // no attempt reaches the dot while a server rejects every recipient
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for _, a := range m.Attempts {
 				checkDot(e, m, a, r)
 			}
-		})
+		}
 	},
 }
 
@@ -39,29 +35,29 @@ var dotWithinLease = Check{
 // that was held before the 354 counts, because a client must wait for that reply (RFC 5321
 // 3.3). A session held at the dot counts too, because the ledger records the time first.
 func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *Report) {
-	if a.DotAt == 0 || e.dotWasOnItsWay(a) {
+	if a.DotAt == 0 || e.excuses.dotWasOnItsWay(a) {
 		return
 	}
-	if e.duringReading(a.From) {
+	if e.Ending.duringReading(a.From) {
 		return // the log may end before its claim
 	}
 	if len(m.Transitions) == 0 {
 		return // nothing-lost and no-unrequested-email evaluate an email without a row
 	}
 	r.Looked(1)
-	claim := m.claimOf(a)
+	claim := claimOfAttempt(m, a)
 	if claim == nil {
 		r.Breach(m.Key, "the dot of attempt %d by %s was read before any claim of its row was committed: a cancellation or a second worker would not have seen it", a.ID, a.Client)
 		return
 	}
-	lease := e.leaseAt(m, claim, a.DotAt)
-	until, err := e.leaseEnd(lease)
+	lease := leaseAt(e.Columns.Mails, m, claim, a.DotAt)
+	until, err := e.rows.leaseEnd(lease)
 	if err != nil {
 		r.Find(HarnessError, m.Key, "column %s of a row that is being sent: %v", e.Columns.Mails.LockedUntil, err)
 		return
 	}
 	late := time.Duration(a.DotAt - until)
-	if certain := e.wokeAfterLease(a, until); certain || late > dotTolerance {
+	if certain := wokeAfterLease(e.processes, a, until); certain || late > dotTolerance {
 		text := fmt.Sprintf("the dot of attempt %d by %s was read %s after its lease was over (token %s, commit %d)",
 			a.ID, a.Client, late.Round(time.Millisecond), claim.New[e.Columns.Mails.Token], lease.Order)
 		if certain {
@@ -71,7 +67,7 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *Report) {
 		}
 		return
 	}
-	if end := m.settleOf(claim); end != nil && time.Duration(a.DotAt-end.At) > dotTolerance {
+	if end := settleOf(m, claim); end != nil && time.Duration(a.DotAt-end.At) > dotTolerance {
 		r.Missed(end.At, a.DotAt, m.Key, "the dot of attempt %d by %s was read %s after its row had become %s (commit %d), and no claim came between",
 			a.ID, a.Client, time.Duration(a.DotAt-end.At).Round(time.Millisecond), orNone(end.To), end.Order)
 	}
@@ -79,17 +75,17 @@ func checkDot(e *Evidence, m *Mail, a *evidence.Attempt, r *Report) {
 
 // wokeAfterLease reports a worker that was paused while it waited for the 354, and resumed after
 // its lease. It wrote the dot after that, however busy the machine was.
-func (e *Evidence) wokeAfterLease(a *evidence.Attempt, until int64) bool {
-	makers := e.makers(a)
+func wokeAfterLease(processes *processLog, a *evidence.Attempt, until int64) bool {
+	makers := processes.makers(a)
 	return strings.Contains(a.Fault, "data:hold") && len(makers) == 1 &&
-		slices.ContainsFunc(e.lives[makers[0]].pauses, func(s span) bool {
+		slices.ContainsFunc(processes.lives[makers[0]].pauses, func(s span) bool {
 			return s.from < until && until < s.to-sameInstant && s.to-sameInstant <= a.DotAt
 		})
 }
 
 // settleOf is the change by which the row of a claim left SENDING, nil if it has
 // not.
-func (m *Mail) settleOf(claim *Transition) *Transition {
+func settleOf(m *Mail, claim *Transition) *Transition {
 	for i := range m.Transitions {
 		if tr := &m.Transitions[i]; tr.Order > claim.Order && tr.From == stSending && tr.To != stSending {
 			return tr
@@ -98,8 +94,8 @@ func (m *Mail) settleOf(claim *Transition) *Transition {
 	return nil
 }
 
-// claimOf is the newest claim that was committed when the attempt began.
-func (m *Mail) claimOf(a *evidence.Attempt) *Transition {
+// claimOfAttempt is the newest claim that was committed when the attempt began.
+func claimOfAttempt(m *Mail, a *evidence.Attempt) *Transition {
 	var newest *Transition
 	for i := range m.Transitions {
 		if tr := &m.Transitions[i]; tr.claim && tr.At <= a.From+sameInstant && (newest == nil || tr.At >= newest.At) {
@@ -112,8 +108,7 @@ func (m *Mail) claimOf(a *evidence.Attempt) *Transition {
 // leaseAt returns the claim, or the newest extension of its lease that was committed by then. Only the claim's owner
 // extends it, and that renews the row's time of change. The log reader also moves the lease's end, but only to put off
 // the retry: it leaves that time as it is, and gives the worker no right to send.
-func (e *Evidence) leaseAt(m *Mail, claim *Transition, at int64) *Transition {
-	columns := e.Columns.Mails
+func leaseAt(columns MailColumns, m *Mail, claim *Transition, at int64) *Transition {
 	lease := claim
 	for i := range m.Transitions {
 		tr := &m.Transitions[i]

@@ -54,8 +54,8 @@ func Evaluate(e *Evidence, measured []Measurement, more ...Check) Result {
 	res.Marketing = e.Outcomes(func(m *Mail) bool { return m.Campaign != "" })
 	res.Hits = hitsOf(e)
 	chosen, strangers := choose(h.Meta.Invariants, more)
-	chosen = e.withSubject(chosen)
-	res.Outcomes.CancelledButSent, res.Marketing.CancelledButSent = e.cancelledButSent(chosen)
+	chosen = withSubject(e.config, e.Ops, chosen)
+	res.Outcomes.CancelledButSent, res.Marketing.CancelledButSent = cancelledButSent(e, chosen)
 	for _, c := range chosen {
 		if c.Name != wellFormedHistory.Name {
 			evaluateOne(e, c, &res)

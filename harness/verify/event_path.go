@@ -30,10 +30,10 @@ var serverRecovery = map[evidence.Server]time.Duration{
 
 // serversDown returns when a fault of one of these servers can have held an event up. That includes a stopped
 // queue, a rebalance, and a row that cannot be changed.
-func (e *Evidence) serversDown(servers ...evidence.Server) []span {
+func serversDown(faults faultLog, servers ...evidence.Server) []span {
 	var all []span
-	for i := range e.Faults {
-		f := &e.Faults[i]
+	for i := range faults {
+		f := &faults[i]
 		for _, server := range servers {
 			if mayHaveActed(f) && f.Breaks(server) {
 				all = append(all, span{from: f.Start, to: f.End + int64(serverRecovery[server])})
@@ -45,39 +45,48 @@ func (e *Evidence) serversDown(servers ...evidence.Server) []span {
 
 // eventPath has the obstacles on the path of events.
 type eventPath struct {
-	e *Evidence
 	// relayDown holds up only the events that are not in Kafka yet. blocked holds up all events.
 	relayDown, blocked spans
+	// awaitingKafka is when scheduled messages may wait for Kafka and the relay.
+	awaitingKafka spans
 	// published is when the relay marked an event as published, by the event's id.
 	published map[string]int64
+	topic     []evidence.TopicRecord
 	backlog   backlog
+
+	clock   runClock
+	config  *systemConfig
+	columns MailColumns
+	mails   *MailIndex
 }
 
-// path returns the path of events. It is built on first use.
-func (e *Evidence) path() *eventPath {
-	e.pathOnce.Do(func() {
-		relays := slices.DeleteFunc(slices.Clone(e.processNames), func(name string) bool { return slices.Contains(e.senders, name) })
-		bridgeDown := e.ownerDown(e.senders, partitionTakeover, rejoinTime)
-		p := &eventPath{
-			e:         e,
-			relayDown: union(e.ownerDown(relays, relayTakeover, 0)),
-			blocked:   union(append(bridgeDown, e.serversDown(serverDatabase, serverTopic, serverBroker)...)),
-			published: e.publishedEvents(),
-		}
-		if e.Final != nil {
-			p.backlog = newBacklog(e.Final.Topic, p.blocked)
-		}
-		e.eventPath = p
-	})
-	return e.eventPath
+func newEventPath(
+	h *evidence.History, tables Columns, clock runClock, config *systemConfig, faults faultLog, mails *MailIndex, processes *processLog,
+) *eventPath {
+	relays := slices.DeleteFunc(slices.Clone(processes.names), func(name string) bool { return slices.Contains(processes.senders, name) })
+	bridgeDown := processes.ownerDown(processes.senders, partitionTakeover, rejoinTime)
+	events := &eventPath{
+		relayDown:     union(processes.ownerDown(relays, relayTakeover, 0)),
+		blocked:       union(append(bridgeDown, serversDown(faults, serverDatabase, serverTopic, serverBroker)...)),
+		awaitingKafka: heldForKafka(config, faults, processes),
+		published:     publishedEvents(tables, h.Changes),
+		clock:         clock, config: config, columns: tables.Mails, mails: mails,
+	}
+	if h.Final != nil {
+		events.topic = h.Final.Topic
+		events.backlog = newBacklog(events.topic, events.blocked)
+	}
+	return events
 }
 
-func (e *Evidence) publishedEvents() map[string]int64 {
+func publishedEvents(tables Columns, changes []evidence.Change) map[string]int64 {
 	published := map[string]int64{}
-	for i := range e.Changes {
-		ch := &e.Changes[i]
-		id := ch.New[e.Columns.OutboxEvent]
-		if ch.Table == e.Columns.Outbox && ch.New[e.Columns.OutboxPublished] != "" && published[id] == 0 {
+	for i := range changes {
+		ch := &changes[i]
+		if ch.Table != tables.Outbox {
+			continue
+		}
+		if id := ch.New[tables.OutboxEvent]; ch.New[tables.OutboxPublished] != "" && published[id] == 0 {
 			published[id] = ch.At
 		}
 	}
@@ -86,7 +95,7 @@ func (e *Evidence) publishedEvents() map[string]int64 {
 
 // cancelInKafka returns by when Kafka had acknowledged a cancellation of the email, or math.MaxInt64. A record's
 // own timestamp does not show that, because its producer sets it before it sends the record.
-func (p *eventPath) cancelInKafka(m *Mail) int64 {
+func (events *eventPath) cancelInKafka(m *Mail) int64 {
 	by := int64(math.MaxInt64)
 	for _, o := range m.Ops {
 		if o.Name == "cancel" && o.Outcome == evidence.OpOK && o.Terms.Way == evidence.ByKafka {
@@ -94,7 +103,7 @@ func (p *eventPath) cancelInKafka(m *Mail) int64 {
 		}
 	}
 	for _, rec := range m.cancelRecords() {
-		if at, marked := p.published[rec.EventID]; marked {
+		if at, marked := events.published[rec.EventID]; marked {
 			by = min(by, at)
 		}
 	}
@@ -102,15 +111,15 @@ func (p *eventPath) cancelInKafka(m *Mail) int64 {
 }
 
 // cancelHeldUp returns for how long in [from, to] the evidence lets the email's cancellation be held up.
-func (p *eventPath) cancelHeldUp(m *Mail, from, to int64) time.Duration {
-	inOutbox := spans{{from: from, to: p.cancelInKafka(m)}}
-	obstacles := union(slices.Concat(p.relayDown.intersect(inOutbox), p.blocked))
-	return obstacles.within(from, to) + p.behindBacklog(m, from)
+func (events *eventPath) cancelHeldUp(m *Mail, from, to int64) time.Duration {
+	inOutbox := spans{{from: from, to: events.cancelInKafka(m)}}
+	obstacles := union(slices.Concat(events.relayDown.intersect(inOutbox), events.blocked))
+	return obstacles.within(from, to) + events.behindBacklog(m, from)
 }
 
 // behindBacklog returns how long the email's cancellation may wait for the events ahead of it. If the email's own
 // event has passed them, then the cancellation must follow it.
-func (p *eventPath) behindBacklog(m *Mail, acknowledged int64) time.Duration {
+func (events *eventPath) behindBacklog(m *Mail, acknowledged int64) time.Duration {
 	produced := int64(math.MaxInt64)
 	for _, rec := range m.cancelRecords() {
 		produced = min(produced, max(rec.At, acknowledged))
@@ -118,53 +127,53 @@ func (p *eventPath) behindBacklog(m *Mail, acknowledged int64) time.Duration {
 	if produced == math.MaxInt64 {
 		return 0
 	}
-	ahead := p.backlog.at(produced)
-	if p.e.passedBacklog(m) && fitsReadAhead(ahead) {
+	ahead := events.backlog.at(produced)
+	if events.passedBacklog(m) && fitsReadAhead(ahead) {
 		return 0
 	}
 	return timeToStore(len(ahead))
 }
 
 // releaseDelay is how long after its send_after the message may wait for Kafka, and then for a backlog of events.
-func (e *Evidence) releaseDelay(m *Mail) time.Duration {
-	if e.Meta.Params[evidence.ParamAwaitsEvents] == "" || m.terms.Urgent || m.Campaign != "" {
+func (events *eventPath) releaseDelay(m *Mail) time.Duration {
+	if events.config.Params[evidence.ParamAwaitsEvents] == "" || m.terms.Urgent || m.Campaign != "" {
 		return 0
 	}
-	due := e.Monotonic(m.SendAfter)
+	due := events.clock.monotonic(m.SendAfter)
 	reading := due
-	for _, held := range e.heldForKafka() {
+	for _, held := range events.awaitingKafka {
 		if held.from <= due && due < held.to {
 			reading = held.to
 		}
 	}
-	return time.Duration(reading-due) + timeToStore(len(e.path().backlog.at(reading)))
+	return time.Duration(reading-due) + timeToStore(len(events.backlog.at(reading)))
 }
 
 // passedBacklog reports an email whose row was stored before those of more than one batch of the events that
 // precede it in its partition. Within one batch, rows are stored in any order.
-func (e *Evidence) passedBacklog(m *Mail) bool {
+func (events *eventPath) passedBacklog(m *Mail) bool {
 	own := m.firstRecord()
 	if own == nil || m.direct() || len(m.Transitions) == 0 { // a request may also have come by HTTP
 		return false
 	}
 	passed := 0
-	for i := range e.Final.Topic {
-		rec := &e.Final.Topic[i]
-		if rec.Partition == own.Partition && rec.Offset < own.Offset && e.storedAfter(rec, m.Transitions[0].Order) {
+	for i := range events.topic {
+		rec := &events.topic[i]
+		if rec.Partition == own.Partition && rec.Offset < own.Offset && events.storedAfter(rec, m.Transitions[0].Order) {
 			passed++
 		}
 	}
-	return passed > e.pollRecords()
+	return passed > events.config.pollRecords()
 }
 
 // storedAfter reports a record whose effect on its email's row was committed after this commit.
-func (e *Evidence) storedAfter(rec *evidence.TopicRecord, order int64) bool {
-	m := e.Mails[rec.Key]
+func (events *eventPath) storedAfter(rec *evidence.TopicRecord, order int64) bool {
+	m := events.mails.ByKey[rec.Key]
 	if m == nil {
 		return false
 	}
 	effect := slices.IndexFunc(m.Transitions, func(tr Transition) bool {
-		return !cancelRecord(rec) || isTrue(tr.New[e.Columns.Mails.CancelAsked]) || tr.To == stCancelled
+		return !cancelRecord(rec) || isTrue(tr.New[events.columns.CancelAsked]) || tr.To == stCancelled
 	})
 	return effect >= 0 && m.Transitions[effect].Order > order
 }

@@ -12,16 +12,16 @@ var expiryIsHonoured = Check{
 			r.skip("the system's rows do not say when an email expires")
 			return
 		}
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for i := range m.Transitions {
-				checkNotExpired(e, m, &m.Transitions[i], column, r)
+				checkNotExpired(m, &m.Transitions[i], column, r)
 			}
-		})
+		}
 	},
 }
 
 // checkNotExpired compares a claim with the expiry that was asked for, and with the one in the row.
-func checkNotExpired(e *Evidence, m *Mail, tr *Transition, column string, r *Report) {
+func checkNotExpired(m *Mail, tr *Transition, column string, r *Report) {
 	if late := tr.CommitAt.Sub(m.ExpiresAt); tr.claim && !m.ExpiresAt.IsZero() && late > claimInProgress {
 		what := "request"
 		if m.Campaign != "" {

@@ -7,46 +7,50 @@ import (
 	"mailproof/harness/evidence"
 )
 
-func (e *Evidence) installed(applies func(f *evidence.Fault) bool) *evidence.Fault {
-	for i := range e.Faults {
-		if f := &e.Faults[i]; mayHaveActed(f) && applies(f) {
+// faultLog has the faults of a run, by their start. Its searches return the first that matches and may have acted, or nil.
+type faultLog []evidence.Fault
+
+// installed returns a fault that may have acted, and for which applies is true.
+func (faults faultLog) installed(applies func(f *evidence.Fault) bool) *evidence.Fault {
+	for i := range faults {
+		if f := &faults[i]; mayHaveActed(f) && applies(f) {
 			return f
 		}
 	}
 	return nil
 }
 
-// faultOf returns an installed fault of the server for which applies is true.
-func (e *Evidence) faultOf(server evidence.Server, applies func(f *evidence.Fault) bool) *evidence.Fault {
-	return e.installed(func(f *evidence.Fault) bool { return f.Breaks(server) && applies(f) })
+// ofServer returns an installed fault of the server for which applies is true.
+func (faults faultLog) ofServer(server evidence.Server, applies func(f *evidence.Fault) bool) *evidence.Fault {
+	return faults.installed(func(f *evidence.Fault) bool { return f.Breaks(server) && applies(f) })
 }
 
 // excusing returns an installed fault that may excuse this, and for which applies is true.
-func (e *Evidence) excusing(what evidence.Excuse, applies func(f *evidence.Fault) bool) *evidence.Fault {
-	return e.installed(func(f *evidence.Fault) bool { return f.MayExcuse(what) && applies(f) })
+func (faults faultLog) excusing(what evidence.Excuse, applies func(f *evidence.Fault) bool) *evidence.Fault {
+	return faults.installed(func(f *evidence.Fault) bool { return f.MayExcuse(what) && applies(f) })
 }
 
 // cutShortDuring returns a step that was at work in [from, to], and did not finish.
-func (e *Evidence) cutShortDuring(from, to int64) *evidence.Fault {
-	return e.installed(func(f *evidence.Fault) bool { return cutShort(f) && overlaps(from, to)(f) })
+func (faults faultLog) cutShortDuring(from, to int64) *evidence.Fault {
+	return faults.installed(func(f *evidence.Fault) bool { return cutShort(f) && overlaps(from, to)(f) })
 }
 
 // databaseUnavailable returns a fault that can make writes fail in all of [from, to].
-func (e *Evidence) databaseUnavailable(from, to int64) *evidence.Fault {
-	return e.excusing(evidence.FailedWrite, func(f *evidence.Fault) bool { return f.Start <= from && f.End >= to })
+func (faults faultLog) databaseUnavailable(from, to int64) *evidence.Fault {
+	return faults.excusing(evidence.FailedWrite, func(f *evidence.Fault) bool { return f.Start <= from && f.End >= to })
 }
 
 // afterOutage reports whether the provider of m refused connections in [from, to], or so shortly
 // before that the emails which had waited for it came first.
-func (e *Evidence) afterOutage(m *Mail, from, to int64) bool {
-	return e.faultOf(m.provider(), func(f *evidence.Fault) bool {
+func (faults faultLog) afterOutage(m *Mail, from, to int64) bool {
+	return faults.ofServer(m.provider(), func(f *evidence.Fault) bool {
 		return slices.ContainsFunc(refusals(f), func(s evidence.Span) bool { return s.From <= to && 2*s.To-s.From >= from })
 	}) != nil
 }
 
-// namedByFault reports a fault that names the email itself.
-func (e *Evidence) namedByFault(m *Mail) bool {
-	return slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool {
+// anyNames reports a fault that names the email itself.
+func (faults faultLog) anyNames(m *Mail) bool {
+	return slices.ContainsFunc(faults, func(f evidence.Fault) bool {
 		return f.Outcome == evidence.Installed && slices.Contains(f.Keys, m.Key)
 	})
 }

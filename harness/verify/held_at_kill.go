@@ -7,7 +7,7 @@ import "math"
 
 // heldAtKills counts the chosen emails that are undelivered for that reason. Of each lane, a kill excuses at
 // most what one process can hold.
-func (e *Evidence) heldAtKills(chosen func(*Mail) bool) (excused int) {
+func heldAtKills(e *Evidence, chosen func(*Mail) bool) (excused int) {
 	if e.Final == nil {
 		return 0
 	}
@@ -16,14 +16,14 @@ func (e *Evidence) heldAtKills(chosen func(*Mail) bool) (excused int) {
 		kill int64
 	}
 	held := map[laneAtKill]int{}
-	e.mails(func(m *Mail) {
-		if !chosen(m) || !e.missed(m) || e.policy(m) != "at-most-once" {
-			return
+	for _, m := range e.Mails.All {
+		if !chosen(m) || !e.Ending.undelivered(m) || e.config.policy(m) != "at-most-once" {
+			continue
 		}
-		if kill, ok := e.killedHolder(m); ok {
-			held[laneAtKill{m.lane(), kill}]++
+		if kill, ok := killedHolder(e.processes, e.rows, m); ok {
+			held[laneAtKill{laneOf(m), kill}]++
 		}
-	})
+	}
 	for at, n := range held {
 		excused += min(n, e.Final.MaxHeld[at.lane])
 	}
@@ -32,20 +32,20 @@ func (e *Evidence) heldAtKills(chosen func(*Mail) bool) (excused int) {
 
 // killedHolder returns the first kill during the email's last claim, if that claim recorded no outcome: its
 // row stayed SENDING until the lease was over.
-func (e *Evidence) killedHolder(m *Mail) (kill int64, ok bool) {
-	claims := e.claims(m)
+func killedHolder(processes *processLog, rows *rowLog, m *Mail) (kill int64, ok bool) {
+	claims := m.claims()
 	if len(claims) == 0 {
 		return 0, false
 	}
 	last := claims[len(claims)-1]
-	leaseOver, err := e.leaseEnd(last.Transition)
+	leaseOver, err := rows.leaseEnd(last.Transition)
 	if err != nil || last.end+sameInstant < leaseOver {
 		return 0, false
 	}
 	kill = math.MaxInt64
-	for _, name := range e.owners(last) {
-		for _, at := range e.lives[name].withoutCleanExits().deaths {
-			if at >= e.requested(last)-sameInstant && at <= last.end {
+	for _, name := range processes.owners(last) {
+		for _, at := range processes.lives[name].withoutCleanExits().deaths {
+			if at >= rows.requested(last)-sameInstant && at <= last.end {
 				kill = min(kill, at)
 			}
 		}
@@ -53,8 +53,8 @@ func (e *Evidence) killedHolder(m *Mail) (kill int64, ok bool) {
 	return kill, kill != math.MaxInt64
 }
 
-// lane is the key of the message in [evidence.Final.MaxHeld].
-func (m *Mail) lane() string {
+// laneOf is the key of the message in [evidence.Final.MaxHeld].
+func laneOf(m *Mail) string {
 	switch {
 	case m.Campaign != "":
 		return "marketing"

@@ -18,9 +18,9 @@ type Hits struct {
 
 func hitsOf(e *Evidence) Hits {
 	killed := map[*Mail]bool{}
-	e.mails(func(m *Mail) {
-		killed[m] = slices.ContainsFunc(e.claims(m), func(c claim) bool { return endedByKill(e, c) })
-	})
+	for _, m := range e.Mails.All {
+		killed[m] = slices.ContainsFunc(m.claims(), func(c claim) bool { return endedByKill(e.processes, c) })
+	}
 	isUnanswered := func(a *evidence.Attempt) bool { return a.Stored && !answered(a) }
 	return Hits{
 		Kill:       e.Outcomes(func(m *Mail) bool { return killed[m] }),
@@ -29,9 +29,9 @@ func hitsOf(e *Evidence) Hits {
 	}
 }
 
-func endedByKill(e *Evidence, c claim) bool {
+func endedByKill(processes *processLog, c claim) bool {
 	isDuringClaim := func(death int64) bool { return c.At-sameInstant <= death && death <= c.end }
-	return slices.ContainsFunc(e.owners(c), func(process string) bool {
-		return slices.ContainsFunc(e.lives[process].withoutCleanExits().deaths, isDuringClaim)
+	return slices.ContainsFunc(processes.owners(c), func(process string) bool {
+		return slices.ContainsFunc(processes.lives[process].withoutCleanExits().deaths, isDuringClaim)
 	})
 }

@@ -11,8 +11,7 @@ import (
 var hops = [...]string{"in the outbox", "in Kafka and the bridge", "in the queue", "at the provider"}
 
 // slowestHop returns the clause of a finding that says where the waits over limit spent the most time.
-func (e *Evidence) slowestHop(waits []wait, limit time.Duration) string {
-	relayed := e.relayedAt()
+func slowestHop(mails *MailIndex, events *eventPath, waits []wait, limit time.Duration) string {
 	var spent [len(hops)]int64
 	var total int64
 	for _, w := range waits {
@@ -21,7 +20,7 @@ func (e *Evidence) slowestHop(waits []wait, limit time.Duration) string {
 		}
 		total += w.lasted.Nanoseconds()
 		from := w.until - w.lasted.Nanoseconds()
-		for hop, end := range hopEnds(e.Mails[w.key], relayed, w.until) {
+		for hop, end := range hopEnds(mails.ByKey[w.key], events.published, w.until) {
 			end = min(max(end, from), w.until)
 			spent[hop] += end - from
 			from = end
@@ -40,17 +39,4 @@ func hopEnds(m *Mail, relayed map[string]int64, until int64) [len(hops)]int64 {
 		leftOutbox = min(relayed[m.Outbox[0].EventID], stored) // the relay marks an event only after Kafka has it
 	}
 	return [...]int64{leftOutbox, stored, claimed, until}
-}
-
-// relayedAt returns when each event of an outbox was marked as published.
-func (e *Evidence) relayedAt() map[string]int64 {
-	relayed := map[string]int64{}
-	for i := range e.Changes {
-		c := &e.Changes[i]
-		event := c.New[e.Columns.OutboxEvent]
-		if c.Table == e.Columns.Outbox && c.New[e.Columns.OutboxPublished] != "" && relayed[event] == 0 {
-			relayed[event] = c.At
-		}
-	}
-	return relayed
 }

@@ -26,10 +26,9 @@ func TestALateEmailNamesItsSlowestHop(t *testing.T) {
 	} {
 		columns := DefaultColumns()
 		published := map[string]string{"event_id": "e1", "published_at": "now"}
-		e := Evidence{
-			Columns: columns,
-			History: &evidence.History{Changes: []evidence.Change{{Table: columns.Outbox, New: published, At: c.relayed * second}}},
-			Mails: map[string]*Mail{"late": {
+		events := &eventPath{published: publishedEvents(columns, []evidence.Change{{Table: columns.Outbox, New: published, At: c.relayed * second}})}
+		mails := &MailIndex{
+			ByKey: map[string]*Mail{"late": {
 				Outbox: []*evidence.OutboxLeft{{EventID: "e1"}}, Topic: []*evidence.TopicRecord{{EventID: "e1"}},
 				Transitions: []Transition{
 					{Change: &evidence.Change{At: c.stored * second}},
@@ -39,6 +38,6 @@ func TestALateEmailNamesItsSlowestHop(t *testing.T) {
 			}},
 		}
 		waits := []wait{{"on time", time.Second, second}, {"late", 10 * time.Second, 10 * second}}
-		require.Contains(t, e.slowestHop(waits, ticketBound), c.want, name)
+		require.Contains(t, slowestHop(mails, events, waits, ticketBound), c.want, name)
 	}
 }

@@ -29,21 +29,21 @@ func MayHideKafka(h evidence.Harm) bool {
 
 // heldForKafka returns when scheduled messages may wait for Kafka and the relay. After an outage, a process that
 // starts may wait as well, because no other one may have seen that outage out.
-func (e *Evidence) heldForKafka() spans {
-	if !e.awaitsKafka() {
+func heldForKafka(config *systemConfig, faults faultLog, processes *processLog) spans {
+	if !config.awaitsKafka() {
 		return nil
 	}
 	wait := int64(serverRecovery[serverTopic] + RelayWait)
 	var held []span
-	for i := range e.Faults {
-		if f := &e.Faults[i]; mayHaveActed(f) && MayHideKafka(f.Harm) {
+	for i := range faults {
+		if f := &faults[i]; mayHaveActed(f) && MayHideKafka(f.Harm) {
 			held = append(held, span{from: f.Start, to: f.End + wait})
 		}
 	}
 	outages := union(held)
-	for _, p := range e.Processes {
+	for _, p := range processes.events {
 		isAfterOutage := len(outages) > 0 && p.At >= outages[0].from
-		if isAfterOutage && p.Event == "started" && slices.Contains(e.senders, p.Name) {
+		if isAfterOutage && p.Event == "started" && slices.Contains(processes.senders, p.Name) {
 			held = append(held, span{from: p.At, to: p.At + wait})
 		}
 	}

@@ -8,15 +8,15 @@ var keyDiscipline = Check{
 	IfEmpty:   EmptyPasses, // no attempt reaches the dot while a server rejects every recipient
 	Run: func(e *Evidence, r *Report) {
 		owners := map[string]string{} // Message-ID → key
-		for _, a := range e.Strays.Attempts {
+		for _, a := range e.Mails.Strays.Attempts {
 			if a.DotAt > 0 {
 				r.Breach("", "attempt %d for %s carries no dedupe key", a.ID, a.Recipient)
 			}
 		}
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			checkOneBooking(m, r)
 			checkAttemptKeys(m, owners, r)
-		})
+		}
 	},
 }
 

@@ -9,9 +9,20 @@ import (
 	"mailproof/harness/evidence"
 )
 
+// lossRules decide whether an email that was not delivered is lost, or still visible to an operator.
+type lossRules struct {
+	clock    runClock
+	config   *systemConfig
+	columns  MailColumns
+	faults   faultLog
+	mails    *MailIndex
+	ending   *Ending
+	slowness *slownessRules
+}
+
 // lost reports an email that is owed and neither delivered nor visible, with
 // what is missing.
-func (e *Evidence) lost(m *Mail) (bool, string) {
+func (losses *lossRules) lost(m *Mail) (bool, string) {
 	asked := m.Asked()
 	if asked != evidence.OpOK && (asked != evidence.OpUnknown || len(m.Rows)+len(m.Outbox) == 0) {
 		return false, ""
@@ -19,11 +30,11 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 	if m.Delivered() || m.discarded() {
 		return false, "" // provider-breach evaluates what was thrown away
 	}
-	if e.waiting(m) {
-		left := e.unfinished(m)
+	if losses.ending.waiting(m) {
+		left := losses.ending.unfinished(m)
 		return left.stalled, left.why // one that still moves is quiesced's
 	}
-	if state := m.State(); (state == dead || state == unknown) && e.stillWorking() {
+	if state := m.State(); (state == dead || state == unknown) && losses.ending.stillWorking() {
 		return false, "" // its alert may wait in a queue; quiesced keeps the run from passing
 	}
 	switch m.State() {
@@ -35,19 +46,19 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 	case unknown:
 		return !m.Alerted(alertUnknown), "it is UNKNOWN, and no alert was raised"
 	case expired:
-		if why := e.expiredEarly(m); why != "" {
+		if why := losses.expiredEarly(m); why != "" {
 			return true, why
 		}
-		return !e.alertedWithCampaign(m, alertExpired, alertStale), "it is EXPIRED, and no alert was raised"
+		return !losses.alertedWithCampaign(m, alertExpired, alertStale), "it is EXPIRED, and no alert was raised"
 	case cancelled:
 		if !m.MayBeCancelled() && m.firstCancel() == math.MaxInt64 {
 			return true, "it is CANCELLED, and nobody cancelled it"
 		}
-		return e.cancelledUnasked(m), "it was CANCELLED before anybody asked for that"
+		return cancelledUnasked(m), "it was CANCELLED before anybody asked for that"
 	case sent:
 		return true, "it is SENT, and the ledger holds no copy"
 	case "":
-		return e.lostWithoutRow(m)
+		return losses.lostWithoutRow(m)
 	default:
 		return true, "its state is " + m.State()
 	}
@@ -55,40 +66,42 @@ func (e *Evidence) lost(m *Mail) (bool, string) {
 
 // alertedWithCampaign reports an alert of the email, or one for all the emails of
 // its campaign.
-func (e *Evidence) alertedWithCampaign(m *Mail, kinds ...string) bool {
+func (losses *lossRules) alertedWithCampaign(m *Mail, kinds ...string) bool {
 	if m.Alerted(kinds...) {
 		return true
 	}
-	all := e.Mails[campaignName(m.Campaign)]
+	all := losses.mails.ByKey[campaignName(m.Campaign)]
 	return m.Campaign != "" && all != nil && all.Alerted(kinds...)
 }
 
-// stillOnItsWay returns the span in which slowness can explain an email that [Evidence.lost] reports: the evidence shows
+// stillOnItsWay returns the span in which slowness can explain an email that [lossRules.lost] reports: the evidence shows
 // it in the outbox, in Kafka or in a row that is not final, or only its alert is missing. It is zero for one that is gone.
-func (e *Evidence) stillOnItsWay(m *Mail) evidence.Span {
-	waits := e.waiting(m) && !e.consumedWithoutRow(m)
-	lacksAlert := m.givenUp() && (m.State() != expired || e.expiredEarly(m) == "")
+func (losses *lossRules) stillOnItsWay(m *Mail) evidence.Span {
+	waits := losses.ending.waiting(m) && !losses.consumedWithoutRow(m)
+	lacksAlert := m.givenUp() && (m.State() != expired || losses.expiredEarly(m) == "")
 	if !waits && !lacksAlert {
 		return evidence.Span{}
 	}
-	return between(e.lastSign(m), e.End)
+	return between(lastSign(m), losses.clock.end)
 }
 
 // consumedWithoutRow reports an email without a row, whose events have all left the outbox and will not be read again.
-func (e *Evidence) consumedWithoutRow(m *Mail) bool {
+func (losses *lossRules) consumedWithoutRow(m *Mail) bool {
 	inOutbox := slices.ContainsFunc(m.Outbox, func(o *evidence.OutboxLeft) bool { return !o.Published })
-	unread := slices.ContainsFunc(m.Topic, func(rec *evidence.TopicRecord) bool { return rec.Offset >= e.Final.Committed[rec.Partition] })
-	return len(m.Rows)+len(m.Transitions) == 0 && len(m.Outbox) > 0 && e.Final.Topic != nil && !inOutbox && !unread
+	unread := slices.ContainsFunc(m.Topic, func(rec *evidence.TopicRecord) bool {
+		return rec.Offset >= losses.ending.final.Committed[rec.Partition]
+	})
+	return len(m.Rows)+len(m.Transitions) == 0 && len(m.Outbox) > 0 && losses.ending.final.Topic != nil && !inOutbox && !unread
 }
 
 // isOnlyLate reports that the machine was too slow for such an email to count as lost.
-func (e *Evidence) isOnlyLate(m *Mail) bool {
-	return e.excuses(Finding{Key: m.Key}, e.stillOnItsWay(m))
+func (losses *lossRules) isOnlyLate(m *Mail) bool {
+	return losses.slowness.excuses(Finding{Key: m.Key}, losses.stillOnItsWay(m))
 }
 
 // cancelledUnasked reports an email that became CANCELLED before the first cancel of
 // it, or of its campaign, was called.
-func (e *Evidence) cancelledUnasked(m *Mail) bool {
+func cancelledUnasked(m *Mail) bool {
 	asked := m.firstCancel()
 	for i := range m.Transitions {
 		if tr := &m.Transitions[i]; tr.To == stCancelled && tr.From != stCancelled {
@@ -103,15 +116,15 @@ func (e *Evidence) cancelledUnasked(m *Mail) bool {
 // smaller event, as during an outage, has lost it.
 const refusedFrom = 1000 << 10
 
-func (e *Evidence) lostWithoutRow(m *Mail) (bool, string) {
-	if m.Campaign == "" && m.MayBeCancelled() || m.Campaign != "" && m.stoppedFirst() {
+func (losses *lossRules) lostWithoutRow(m *Mail) (bool, string) {
+	if m.Campaign == "" && m.MayBeCancelled() || m.Campaign != "" && stoppedFirst(m) {
 		return false, ""
 	}
-	if m.Alerted(alertParked) && e.templateRefusal(m) != "" {
+	if m.Alerted(alertParked) && templateRefusal(losses.config, m) != "" {
 		return false, "" // content-and-recipient reports it
 	}
 	if m.Alerted(alertParked) && !m.direct() {
-		return e.parkedUnread(m)
+		return losses.parkedUnread(m)
 	}
 	for _, o := range m.Outbox {
 		if o.Dead && o.Bytes > 0 && o.Bytes < refusedFrom {
@@ -135,9 +148,9 @@ func (e *Evidence) lostWithoutRow(m *Mail) (bool, string) {
 
 // parkedUnread reports an email whose event was parked although it is well-formed. An alert is
 // no excuse, or a bridge could park every event and pass.
-func (e *Evidence) parkedUnread(m *Mail) (bool, string) {
-	for i := range e.Faults {
-		if f := &e.Faults[i]; f.Outcome == evidence.Installed && slices.Contains(f.Keys, m.Key) {
+func (losses *lossRules) parkedUnread(m *Mail) (bool, string) {
+	for i := range losses.faults {
+		if f := &losses.faults[i]; f.Outcome == evidence.Installed && slices.Contains(f.Keys, m.Key) {
 			return false, "" // its record was tampered with
 		}
 	}
@@ -152,7 +165,7 @@ func (e *Evidence) parkedUnread(m *Mail) (bool, string) {
 
 // stoppedFirst reports whether the campaign may have been stopped, or the reader may have left, before it was accepted. Only
 // then may its email have no row.
-func (m *Mail) stoppedFirst() bool {
+func stoppedFirst(m *Mail) bool {
 	taken, stop := int64(math.MaxInt64), int64(math.MaxInt64)
 	for _, o := range m.Ops {
 		switch {
@@ -167,7 +180,7 @@ func (m *Mail) stoppedFirst() bool {
 
 // expiredEarly says why an email became EXPIRED too early. It returns "" if it did not, or if
 // the time is unknown. An alert is no excuse, or a system could expire every email and pass.
-func (e *Evidence) expiredEarly(m *Mail) string {
+func (losses *lossRules) expiredEarly(m *Mail) string {
 	var end *Transition
 	for i := range m.Transitions {
 		if m.Transitions[i].To == stExpired {
@@ -185,15 +198,15 @@ func (e *Evidence) expiredEarly(m *Mail) string {
 	}
 	if end.From == "" { // its event came too late
 		asked := m.request()
-		if asked == nil || e.staleAfter == 0 {
+		if asked == nil || losses.config.staleAfter == 0 {
 			return ""
 		}
-		if age := time.Duration(end.At - asked.Call); age < e.staleAfter {
-			return fmt.Sprintf("it is EXPIRED since %s after it was asked for, and is too old after %s", age.Round(time.Millisecond), e.staleAfter)
+		if age := time.Duration(end.At - asked.Call); age < losses.config.staleAfter {
+			return fmt.Sprintf("it is EXPIRED since %s after it was asked for, and is too old after %s", age.Round(time.Millisecond), losses.config.staleAfter)
 		}
 		return ""
 	}
-	column := e.Columns.Mails.ExpiresAt
+	column := losses.columns.ExpiresAt
 	if column == "" {
 		return ""
 	}

@@ -39,9 +39,24 @@ const starvedShare = 0.9
 // silent Kafka, scheduled messages wait for a request's timeout and then for the relay.
 const aftermath = 20*time.Second + RelayWait
 
+// machineLoad is how busy the machine was during a run.
+type machineLoad struct {
+	readings []evidence.Machine // by time
+	// measuresStalls is false for the saved runs of earlier releases, whose readings lack the stalls.
+	measuresStalls bool
+}
+
+func newMachineLoad(h *evidence.History) machineLoad {
+	return machineLoad{readings: h.Machine, measuresStalls: h.Meta != nil && h.Meta.Params[evidence.ParamMeasuresStalls] != ""}
+}
+
 // Missed returns the finding f as a time limit that began at from and was still missed at to.
 func Missed(h *evidence.History, f Finding, from, to int64) Finding {
-	v, why := MissedLimit(h, from, to)
+	return newMachineLoad(h).missed(f, from, to)
+}
+
+func (load machineLoad) missed(f Finding, from, to int64) Finding {
+	v, why := load.verdict(from, to)
 	f.Verdict = v
 	f.Text += why
 	f.Limit = true
@@ -55,18 +70,22 @@ func Missed(h *evidence.History, f Finding, from, to int64) Finding {
 //
 // The variant's own CPU time excuses nothing, so a system that wastes it fails.
 func MissedLimit(h *evidence.History, from, to int64) (v Verdict, why string) {
-	if why := disturbance(h, from, to); why != "" {
+	return newMachineLoad(h).verdict(from, to)
+}
+
+func (load machineLoad) verdict(from, to int64) (v Verdict, why string) {
+	if why := load.disturbance(from, to); why != "" {
 		return Invalid, "; " + why
 	}
-	own, during, ok := cpuShares(h, from, to)
-	_, before, _ := cpuShares(h, to-int64(lateBefore), to)
-	beside, busiest := crowd(h, from, to)
+	own, during, ok := load.cpuShares(from, to)
+	_, before, _ := load.cpuShares(to-int64(lateBefore), to)
+	beside, busiest := load.crowd(from, to)
 	switch others := max(during, before); {
 	case ok && others >= lateShare:
 		return Invalid, fmt.Sprintf("; the machine was late: other programs used %.0f %% of its CPU time meanwhile", 100*others)
 	case busiest >= crowdedShare:
 		return Invalid, fmt.Sprintf("; the machine was full: %d more variants or schedules ran, and up to %.0f %% of its CPU time was used", beside, 100*min(busiest, 1))
-	case len(h.Machine) > 0 && h.Machine[0].Cores < leastCores:
+	case len(load.readings) > 0 && load.readings[0].Cores < leastCores:
 		return Invalid, fmt.Sprintf("; the run could use only one core, and the time limits are made for %d", leastCores)
 	case own >= fullShare:
 		return Fail, fmt.Sprintf("; the run itself used %.0f %% of the CPU time: the system needs too much of it, or this machine is too slow", 100*own)
@@ -76,11 +95,11 @@ func MissedLimit(h *evidence.History, from, to int64) (v Verdict, why string) {
 
 // disturbance describes a stall in [from, to] or in the [aftermath] before it, or a busy stretch that the mean of a long
 // span would hide. It returns "" if there was none.
-func disturbance(h *evidence.History, from, to int64) string {
-	if !measuresStalls(h) {
+func (load machineLoad) disturbance(from, to int64) string {
+	if !load.measuresStalls {
 		return ""
 	}
-	for _, m := range h.Machine {
+	for _, m := range load.readings {
 		if m.At < from-int64(aftermath) || m.At-int64(m.Seconds*1e9) > to {
 			continue
 		}
@@ -97,7 +116,7 @@ func disturbance(h *evidence.History, from, to int64) string {
 		case m.At < from:
 			continue
 		}
-		if _, others, ok := cpuShares(h, m.At-int64(lateBefore), m.At); ok && others >= lateShare {
+		if _, others, ok := load.cpuShares(m.At-int64(lateBefore), m.At); ok && others >= lateShare {
 			return fmt.Sprintf("the machine was late: other programs used %.0f %% of its CPU time meanwhile", 100*others)
 		}
 	}
@@ -106,8 +125,8 @@ func disturbance(h *evidence.History, from, to int64) string {
 
 // crowd returns the most other variants that ran in [from, to] or in the [lateBefore] before it,
 // and the highest share of all cores' time that was used while any did.
-func crowd(h *evidence.History, from, to int64) (beside int, busiest float64) {
-	for _, m := range h.Machine {
+func (load machineLoad) crowd(from, to int64) (beside int, busiest float64) {
+	for _, m := range load.readings {
 		if m.Beside > 0 && m.At >= from-int64(lateBefore) && m.At-int64(m.Seconds*1e9) <= to {
 			beside, busiest = max(beside, m.Beside), max(busiest, (m.Own+m.Others)/(m.Seconds*float64(m.Cores)))
 		}
@@ -117,10 +136,10 @@ func crowd(h *evidence.History, from, to int64) (beside int, busiest float64) {
 
 // cpuShares returns the shares of all cores' time that the run and programs outside it
 // used; ok is false if less than half of the time was measured.
-func cpuShares(h *evidence.History, from, to int64) (run, outside float64, ok bool) {
+func (load machineLoad) cpuShares(from, to int64) (run, outside float64, ok bool) {
 	var own, others, all, covered float64
-	first, _ := slices.BinarySearchFunc(h.Machine, from, func(m evidence.Machine, at int64) int { return cmp.Compare(m.At, at) })
-	for _, m := range h.Machine[first:] {
+	first, _ := slices.BinarySearchFunc(load.readings, from, func(m evidence.Machine, at int64) int { return cmp.Compare(m.At, at) })
+	for _, m := range load.readings[first:] {
 		length := m.Seconds * 1e9
 		if float64(m.At)-length > float64(to) {
 			break

@@ -31,6 +31,7 @@ type Mail struct {
 
 	terms   evidence.Terms
 	reminds *Mail // the ticket, if this is its reminder
+	runEnd  int64 // which ends a claim that is still open
 }
 
 // Words of an email's state in evidence.MailState, and as a row's status in the
@@ -262,7 +263,7 @@ func (m *Mail) firstClaim() *Transition {
 
 // claims are those of an email, oldest first, each with the attempts that were made
 // under it.
-func (e *Evidence) claims(m *Mail) []claim {
+func (m *Mail) claims() []claim {
 	var all []claim
 	for i := range m.Transitions {
 		tr := &m.Transitions[i]
@@ -270,7 +271,7 @@ func (e *Evidence) claims(m *Mail) []claim {
 			all[n-1].end, all[n-1].next, all[n-1].settled = tr.At, tr.To, tr
 		}
 		if tr.claim {
-			all = append(all, claim{Transition: tr, mail: m, end: e.End})
+			all = append(all, claim{Transition: tr, mail: m, end: m.runEnd})
 		}
 	}
 	for _, a := range m.Attempts {
@@ -283,7 +284,7 @@ func (e *Evidence) claims(m *Mail) []claim {
 
 // leaseStart is when the lease under which an attempt was made began: the
 // commit of the latest claim before it, or the attempt's first byte.
-func (e *Evidence) leaseStart(m *Mail, a *evidence.Attempt) int64 {
+func (m *Mail) leaseStart(a *evidence.Attempt) int64 {
 	start := a.From
 	for i := range m.Transitions {
 		if m.Transitions[i].claim && m.Transitions[i].At <= a.From+sameInstant {

@@ -3,6 +3,7 @@ package verify
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -10,51 +11,76 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// Lifetime is the span from an email's first operation to the end of the run. Without an email, it is the whole run.
-func (e *Evidence) Lifetime(key string) evidence.Span {
-	if m := e.Mails[key]; m != nil && len(m.Ops) > 0 {
-		return evidence.Span{From: m.Ops[0].Call, To: e.End}
-	}
-	return evidence.Span{From: e.Start, To: e.End}
+// MailIndex has everything about one email in one place.
+type MailIndex struct {
+	All   []*Mail          // in the order of their keys
+	ByKey map[string]*Mail // by dedupe key
+	// Strays is evidence that belongs to no known email. An example is an attempt without headers
+	// to a recipient who expects several emails.
+	Strays Mail
+
+	run evidence.Span
 }
 
-func (e *Evidence) mail(key string) *Mail {
-	if key == "" {
-		return &e.Strays
+// newMailIndex gives each record of the history to its email.
+func newMailIndex(h *evidence.History, columns MailColumns, config *systemConfig) *MailIndex {
+	mails := &MailIndex{ByKey: make(map[string]*Mail, len(h.Ops)), Strays: Mail{runEnd: h.End}, run: between(h.Start, h.End)}
+	ops := mails.addOps(h.Ops)
+	mails.addTransitions(columns, h.Changes)
+	mails.addAttempts(h.Attempts, keysOfRecipients(ops))
+	mails.addFinal(h.Final)
+	mails.shareEvents()
+	mails.addSuppressions(config, h.Ops, h.Attempts)
+	mails.All = slices.AppendSeq(make([]*Mail, 0, len(mails.ByKey)), maps.Values(mails.ByKey))
+	slices.SortFunc(mails.All, func(a, b *Mail) int { return strings.Compare(a.Key, b.Key) })
+	return mails
+}
+
+// Lifetime is the span from an email's first operation to the end of the run. Without an email, it is the whole run.
+func (mails *MailIndex) Lifetime(key string) evidence.Span {
+	if m := mails.ByKey[key]; m != nil && len(m.Ops) > 0 {
+		return evidence.Span{From: m.Ops[0].Call, To: mails.run.To}
 	}
-	m := e.Mails[key]
+	return mails.run
+}
+
+func (mails *MailIndex) mail(key string) *Mail {
+	if key == "" {
+		return &mails.Strays
+	}
+	m := mails.ByKey[key]
 	if m == nil {
-		m = &Mail{Key: key}
-		e.Mails[key] = m
+		m = &Mail{Key: key, runEnd: mails.run.To}
+		mails.ByKey[key] = m
 	}
 	return m
 }
 
 // addOps gives each email the operations that it is about, those on its whole
 // campaign included, and returns them all.
-func (e *Evidence) addOps() []*evidence.Op {
+func (mails *MailIndex) addOps(ops []evidence.Op) []*evidence.Op {
 	campaigns := map[string][]string{} // id → keys
-	all := make([]*evidence.Op, 0, len(e.Ops))
+	all := make([]*evidence.Op, 0, len(ops))
 	add := func(m *Mail, o *evidence.Op) {
 		m.Ops = append(m.Ops, o)
 		m.take(o)
 		all = append(all, o)
 	}
-	for i := range e.Ops {
-		o := &e.Ops[i]
+	for i := range ops {
+		o := &ops[i]
 		c := o.Campaign
 		if o.Name == evidence.OpUnsubscribe {
 			continue // see addSuppressions
 		}
 		if c == nil {
-			add(e.mail(o.Key), o)
+			add(mails.mail(o.Key), o)
 			for _, p := range o.Also {
-				add(e.mail(p.Key), ofPart(o, p))
+				add(mails.mail(p.Key), ofPart(o, p))
 			}
 			continue
 		}
 		for n, key := range c.Keys {
-			m := e.mail(key)
+			m := mails.mail(key)
 			if m.Campaign == "" {
 				m.Campaign, m.SendAfter, m.ExpiresAt = c.ID, c.SendAfter, c.ExpiresAt
 				campaigns[c.ID] = append(campaigns[c.ID], key)
@@ -65,7 +91,7 @@ func (e *Evidence) addOps() []*evidence.Op {
 			continue
 		}
 		for _, key := range campaigns[c.ID] {
-			add(e.mail(key), ofOne(o, key, ""))
+			add(mails.mail(key), ofOne(o, key, ""))
 		}
 	}
 	return all
@@ -110,27 +136,27 @@ func keysOfRecipients(ops []*evidence.Op) map[string][]string {
 
 // addAttempts gives each email its attempts. A server that refuses a recipient never sees the
 // headers, and so no key: such an attempt gets the key of its email here.
-func (e *Evidence) addAttempts(expected map[string][]string) {
+func (mails *MailIndex) addAttempts(attempts []evidence.Attempt, expected map[string][]string) {
 	var keyless []*evidence.Attempt
 	apart := map[*evidence.Attempt]int64{}
-	for i := range e.Attempts {
-		if a := &e.Attempts[i]; a.Key == "" {
+	for i := range attempts {
+		if a := &attempts[i]; a.Key == "" {
 			keyless = append(keyless, a)
-			_, apart[a] = e.keyOf(a, expected[strings.ToLower(a.Recipient)])
+			_, apart[a] = mails.keyOf(attempts, a, expected[strings.ToLower(a.Recipient)])
 		}
 	}
 	// The best matches choose first. The attempt of a killed worker matches the end of no claim, and gets the one that is left.
 	slices.SortStableFunc(keyless, func(a, b *evidence.Attempt) int { return cmp.Compare(apart[a], apart[b]) })
 	keys := map[*evidence.Attempt]string{}
 	for _, a := range keyless {
-		keys[a], _ = e.keyOf(a, expected[strings.ToLower(a.Recipient)])
+		keys[a], _ = mails.keyOf(attempts, a, expected[strings.ToLower(a.Recipient)])
 		if a.DotAt == 0 {
 			a.Key = keys[a]
 		}
 	}
-	for i := range e.Attempts {
-		a := &e.Attempts[i]
-		m := e.mail(cmp.Or(a.Key, keys[a]))
+	for i := range attempts {
+		a := &attempts[i]
+		m := mails.mail(cmp.Or(a.Key, keys[a]))
 		m.Attempts = append(m.Attempts, a)
 	}
 }
@@ -138,15 +164,15 @@ func (e *Evidence) addAttempts(expected map[string][]string) {
 // keyOf finds the email of an attempt among those that its recipient expects. A reopened
 // booking has several. It chooses the claim without an attempt that ended nearest to the reply,
 // because a worker records the outcome immediately. nearest is the time between the two.
-func (e *Evidence) keyOf(a *evidence.Attempt, keys []string) (own string, nearest int64) {
+func (mails *MailIndex) keyOf(attempts []evidence.Attempt, a *evidence.Attempt, keys []string) (own string, nearest int64) {
 	if len(keys) == 1 {
 		return keys[0], 0
 	}
 	nearest = math.MaxInt64
 	for _, key := range keys {
-		for _, c := range e.claims(e.mail(key)) {
+		for _, c := range mails.mail(key).claims() {
 			apart := max(c.end-a.To, a.To-c.end)
-			if apart < nearest && c.At < a.From+sameInstant && c.end > a.From && !slices.ContainsFunc(e.Attempts, func(b evidence.Attempt) bool {
+			if apart < nearest && c.At < a.From+sameInstant && c.end > a.From && !slices.ContainsFunc(attempts, func(b evidence.Attempt) bool {
 				return b.Key == key && b.From > c.At-sameInstant && b.From < c.end
 			}) {
 				own, nearest = key, apart
@@ -156,30 +182,29 @@ func (e *Evidence) keyOf(a *evidence.Attempt, keys []string) (own string, neares
 	return own, nearest
 }
 
-func (e *Evidence) addTransitions() {
-	c := e.Columns.Mails
+func (mails *MailIndex) addTransitions(columns MailColumns, changes []evidence.Change) {
 	last := map[string]map[string]string{} // row → its columns after the latest change
-	for i := range e.Changes {
-		ch := &e.Changes[i]
-		if ch.Table != c.Table {
+	for i := range changes {
+		ch := &changes[i]
+		if ch.Table != columns.Table {
 			continue
 		}
 		row := ch.New
 		if row == nil {
 			row = ch.Old
 		}
-		id := ch.Database + "/" + row[c.ID]
+		id := ch.Database + "/" + row[columns.ID]
 		before := last[id]
 		if ch.Op == "UPDATE" && before == nil {
 			before = ch.Old // the row is older than the log
 		}
-		transition := Transition{Change: ch, ID: id, Before: before, From: before[c.Status], To: ch.New[c.Status]}
-		transition.claim = transition.To == stSending && (transition.From != stSending || before[c.Token] != ch.New[c.Token])
-		key := row[c.Key]
+		transition := Transition{Change: ch, ID: id, Before: before, From: before[columns.Status], To: ch.New[columns.Status]}
+		transition.claim = transition.To == stSending && (transition.From != stSending || before[columns.Token] != ch.New[columns.Token])
+		key := row[columns.Key]
 		if key == "" {
-			key = before[c.Key]
+			key = before[columns.Key]
 		}
-		m := e.mail(key)
+		m := mails.mail(key)
 		m.Transitions = append(m.Transitions, transition)
 		if ch.Op == "DELETE" {
 			delete(last, id)
@@ -189,28 +214,27 @@ func (e *Evidence) addTransitions() {
 	}
 }
 
-func (e *Evidence) addFinal() {
-	f := e.Final
+func (mails *MailIndex) addFinal(f *evidence.Final) {
 	if f == nil {
 		return
 	}
 	for i := range f.Rows {
-		m := e.mail(f.Rows[i].Key)
+		m := mails.mail(f.Rows[i].Key)
 		m.Rows = append(m.Rows, &f.Rows[i])
 	}
 	for i := range f.Outbox {
-		m := e.mail(f.Outbox[i].Key)
+		m := mails.mail(f.Outbox[i].Key)
 		m.Outbox = append(m.Outbox, &f.Outbox[i])
 	}
 	places := map[string]string{} // partition/offset → key
 	for i := range f.Topic {
 		rec := &f.Topic[i]
-		m := e.mail(rec.Key)
+		m := mails.mail(rec.Key)
 		m.Topic = append(m.Topic, rec)
 		places[fmt.Sprintf("%d/%d", rec.Partition, rec.Offset)] = rec.Key
 	}
 	for i := range f.DLQ {
-		e.mail(f.DLQ[i].Key).DeadLetters++
+		mails.mail(f.DLQ[i].Key).DeadLetters++
 	}
 	for i := range f.Alerts {
 		a := &f.Alerts[i]
@@ -218,19 +242,19 @@ func (e *Evidence) addFinal() {
 		if _, place, ok := strings.Cut(key, "/"); ok && alertKind(a) == alertParked { // topic/partition/offset
 			key = cmp.Or(places[place], key)
 		}
-		m := e.mail(key)
+		m := mails.mail(key)
 		m.Alerts = append(m.Alerts, a)
 	}
 }
 
 // shareEvents gives each message the events of the booking that asked for it, and each reminder the
 // cancellations of its booking.
-func (e *Evidence) shareEvents() {
-	for _, m := range e.Mails {
-		if of := e.Mails[m.terms.Event]; of != nil && of != m {
+func (mails *MailIndex) shareEvents() {
+	for _, m := range mails.ByKey {
+		if of := mails.ByKey[m.terms.Event]; of != nil && of != m {
 			m.Outbox, m.Topic = slices.Concat(of.Outbox, m.Outbox), slices.Concat(of.Topic, m.Topic)
 		}
-		if m.reminds = e.Mails[m.terms.Reminds]; m.reminds != nil {
+		if m.reminds = mails.ByKey[m.terms.Reminds]; m.reminds != nil {
 			for _, o := range m.reminds.Ops {
 				if shared := *o; o.Name == "cancel" {
 					shared.Answer = "" // it was about the other message
@@ -243,24 +267,24 @@ func (e *Evidence) shareEvents() {
 
 // addSuppressions gives each marketing email the unsubscribes of its reader. An attempt that may have
 // bounced counts as an unsubscribe without an answer, if the system suppresses such addresses.
-func (e *Evidence) addSuppressions() {
+func (mails *MailIndex) addSuppressions(config *systemConfig, ops []evidence.Op, attempts []evidence.Attempt) {
 	left := map[string][]*evidence.Op{} // by address
 	add := func(o *evidence.Op) {
 		to := strings.ToLower(o.Recipient)
 		left[to] = append(left[to], o)
 	}
-	for i := range e.Ops {
-		if e.Ops[i].Name == evidence.OpUnsubscribe {
-			add(&e.Ops[i])
+	for i := range ops {
+		if ops[i].Name == evidence.OpUnsubscribe {
+			add(&ops[i])
 		}
 	}
-	for i := range e.Attempts {
-		a := &e.Attempts[i]
-		if e.Meta != nil && e.Meta.Params[evidence.ParamSuppresses] != "" && (failedPermanently(a) || strings.Contains(a.Fault, "lifecycle:")) {
+	for i := range attempts {
+		a := &attempts[i]
+		if config.Params[evidence.ParamSuppresses] != "" && (failedPermanently(a) || strings.Contains(a.Fault, "lifecycle:")) {
 			add(&evidence.Op{Name: evidence.OpUnsubscribe, Recipient: a.Recipient, Call: a.From, Return: a.To, Outcome: evidence.OpUnknown, Err: "the address may have bounced"})
 		}
 	}
-	for _, m := range e.Mails {
+	for _, m := range mails.ByKey {
 		if m.Campaign != "" && len(left) > 0 {
 			m.Ops = append(m.Ops, left[strings.ToLower(m.Ops[0].Recipient)]...)
 		}

@@ -19,7 +19,7 @@ var messagesHaveAReason = Check{
 	IfEmpty:   EmptyPasses, // nothing can be said where such a fault acted
 	Run: func(e *Evidence, r *Report) {
 		// monolithd counts the due rows that it reads as deliveries, and each of several processes may read the same ones.
-		if e.Meta.Params[evidence.ParamSystem] == Monolith && len(e.senders) > 1 {
+		if e.config.Params[evidence.ParamSystem] == Monolith && len(e.processes.senders) > 1 {
 			return
 		}
 		delivered, returned := 0.0, 0.0
@@ -31,11 +31,11 @@ var messagesHaveAReason = Check{
 				}
 			}
 		}
-		if e.mayLoseMessage(&Mail{}, e.Start, e.End) {
+		if e.delays.mayLoseMessage(&Mail{}, e.clock.start, e.clock.end) {
 			return
 		}
 		reasons, retries := 0, 0
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if len(m.Transitions) > 0 {
 				reasons++
 			}
@@ -47,36 +47,35 @@ var messagesHaveAReason = Check{
 					}
 				}
 			}
-		})
-		withdrawn := e.returnedByWithdrawal()
+		}
+		withdrawn := returnedByWithdrawal(e)
 		reasons += withdrawn
 		returned -= float64(withdrawn)
 		r.Looked(int(delivered))
 		if int(delivered) > reasons {
-			r.Missed(e.Start, e.End, "", "the broker delivered %.0f messages, and all attempts and emails together explain %d", delivered, reasons)
-		} else if retries >= leastRetries && int(returned) >= retries && !e.brokerOrDatabaseBroke() {
-			r.Missed(e.Start, e.End, "", "%.0f messages were given back to the broker, for %d retries: a retry must wait in a retry queue", returned, retries)
+			r.Missed(e.clock.start, e.clock.end, "", "the broker delivered %.0f messages, and all attempts and emails together explain %d", delivered, reasons)
+		} else if retries >= leastRetries && int(returned) >= retries && !brokerOrDatabaseBroke(e.faults) {
+			r.Missed(e.clock.start, e.clock.end, "", "%.0f messages were given back to the broker, for %d retries: a retry must wait in a retry queue", returned, retries)
 		}
 	},
 }
 
 // returnedByWithdrawal is how many messages the senders have left to each other, by their own count. It is believed only
 // for several senders, with a fault of a provider, and for one message of each email.
-func (e *Evidence) returnedByWithdrawal() int {
+func returnedByWithdrawal(e *Evidence) int {
 	breaksProvider := func(f *evidence.Fault) bool { return f.Breaks(evidence.MailServer) || f.Breaks(evidence.SMSProvider) }
-	if len(e.senders) < 2 || e.installed(breaksProvider) == nil {
+	if len(e.processes.senders) < 2 || e.faults.installed(breaksProvider) == nil {
 		return 0
 	}
-	returned, emails := 0, 0
+	returned := 0
 	for name, n := range e.Final.Counters {
 		if strings.Contains(name, "returned_messages_total{") {
 			returned += int(n)
 		}
 	}
-	e.mails(func(*Mail) { emails++ })
-	return min(returned, emails)
+	return min(returned, len(e.Mails.All))
 }
 
-func (e *Evidence) brokerOrDatabaseBroke() bool {
-	return e.installed(func(f *evidence.Fault) bool { return f.Breaks(serverBroker) || f.Breaks(serverDatabase) }) != nil
+func brokerOrDatabaseBroke(faults faultLog) bool {
+	return faults.installed(func(f *evidence.Fault) bool { return f.Breaks(serverBroker) || f.Breaks(serverDatabase) }) != nil
 }

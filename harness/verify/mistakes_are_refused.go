@@ -9,11 +9,11 @@ var mistakesAreRefused = Check{
 	Run: func(e *Evidence, r *Report) {
 		for i := range e.Ops {
 			o := &e.Ops[i]
-			if m := e.Mails[o.Key]; m != nil && e.templateRefusal(m) != "" {
+			if m := e.Mails.ByKey[o.Key]; m != nil && templateRefusal(e.config, m) != "" {
 				continue // content-and-recipient reports it
 			}
 			afterCancel := o.Terms.Way == evidence.ByCommand && o.Terms.Reminds != ""
-			if o.Name == evidence.OpNotify && o.Refused() && !afterCancel && (o.Terms.ExpiresAt.IsZero() || e.Monotonic(o.Terms.ExpiresAt) > o.Return+sameInstant) {
+			if o.Name == evidence.OpNotify && o.Refused() && !afterCancel && (o.Terms.ExpiresAt.IsZero() || e.clock.monotonic(o.Terms.ExpiresAt) > o.Return+sameInstant) {
 				r.Breach(o.Key, "a valid request was refused: %s", o.Err)
 			}
 			if o.Name == evidence.OpUnsubscribe && o.Refused() {

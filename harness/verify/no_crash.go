@@ -24,8 +24,8 @@ var noCrash = Check{
 			findPanics(log, r)
 		}
 		terminated := map[int]int{}
-		for i := range e.Processes {
-			p := &e.Processes[i]
+		for i := range e.processes.events {
+			p := &e.processes.events[i]
 			if p.At > e.Final.At {
 				break // the run is over and the system is being stopped
 			}
@@ -35,8 +35,8 @@ var noCrash = Check{
 			}
 			// Only a second SIGTERM allows an exit with an error.
 			asked := terminated[p.PID] > 1 || terminated[p.PID] == 1 && p.Detail == "exit status 0"
-			if p.Event == "exited" && !asked && !e.atCrashPoint(p) {
-				r.Slowed(e.slowExit(p, terminated[p.PID] > 0), "", "%s (pid %d) ended by itself at %s: %s", p.Name, p.PID, e.ms(p.At), p.Detail)
+			if p.Event == "exited" && !asked && !atCrashPoint(e.faults, p) {
+				r.Slowed(slowExit(e.config, p, terminated[p.PID] > 0), "", "%s (pid %d) ended by itself at %s: %s", p.Name, p.PID, e.clock.ms(p.At), p.Detail)
 			}
 		}
 	},
@@ -44,12 +44,12 @@ var noCrash = Check{
 
 // slowExit returns the span in which slowness can explain the end of a process: its time to stop was over, or the
 // harness recorded its own signal late. It is zero for a crash.
-func (e *Evidence) slowExit(p *evidence.Process, terminated bool) evidence.Span {
+func slowExit(config *systemConfig, p *evidence.Process, terminated bool) evidence.Span {
 	endedLate := terminated && p.Detail == "exit status 1"
 	if !endedLate && p.Detail != "exit status 0" && p.Detail != "signal: killed" {
 		return evidence.Span{}
 	}
-	return between(p.At-e.sendLimit(), p.At)
+	return between(p.At-config.sendLimit(), p.At)
 }
 
 // findPanics reports each different panic of a log once.
@@ -104,8 +104,8 @@ func panicField(entry string) string {
 
 // atCrashPoint reports a process that killed itself because a fault had ordered it
 // to do so.
-func (e *Evidence) atCrashPoint(p *evidence.Process) bool {
-	return p.Detail == "signal: killed" && e.excusing(evidence.OwnExit, func(f *evidence.Fault) bool {
+func atCrashPoint(faults faultLog, p *evidence.Process) bool {
+	return p.Detail == "signal: killed" && faults.excusing(evidence.OwnExit, func(f *evidence.Fault) bool {
 		return f.ActsOn(p.Name) && f.Start <= p.At && p.At <= f.End+sameInstant
 	}) != nil
 }

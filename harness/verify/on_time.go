@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// ticketBound is how long 95 % of the tickets may take that no fault delays (AC6).
-	ticketBound = 5 * time.Second
 	// farTooLate is a wait that leastFarTooLate tickets must not have. They may be too few for the 95 %.
 	farTooLate, leastFarTooLate = 3 * ticketBound, 3
 	// promptRetry is how soon after its due time one retry in ten must be claimed. The others may
@@ -29,32 +27,32 @@ var onTime = Check{
 	Run: func(e *Evidence, r *Report) {
 		var tickets, others, stragglers []wait
 		retries := map[string][]wait{} // number of the attempt → its waits
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if m.Campaign != "" {
-				return
+				continue
 			}
 			r.Looked(1)
-			if w, ok := e.ticketTime(m); ok && m.terms == (evidence.Terms{}) {
+			if w, ok := e.delays.ticketTime(m); ok && m.terms == (evidence.Terms{}) {
 				tickets = append(tickets, w)
-				if w.lasted > farTooLate && !e.brokenBetween(m, e.Start, e.End, serverDatabase, serverBroker, serverTopic, serverMail) {
+				if w.lasted > farTooLate && !e.delays.brokenBetween(m, e.clock.start, e.clock.end, serverDatabase, serverBroker, serverTopic, serverMail) {
 					stragglers = append(stragglers, w)
 				}
 			} else if ok {
 				others = append(others, w)
 			}
 			for i := range m.Transitions {
-				e.addRetry(retries, m, i)
+				addRetry(e, retries, m, i)
 			}
-		})
+		}
 		checkWaits(e, "tickets", tickets, r)
-		if len(stragglers) >= leastFarTooLate && !e.Before3() {
+		if len(stragglers) >= leastFarTooLate && !e.config.isBeforeFormat3() {
 			w := stragglers[0]
 			r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d tickets took longer than %s, and no fault of the whole run can delay them%s",
-				len(stragglers), farTooLate, e.slowestHop(stragglers, farTooLate))
+				len(stragglers), farTooLate, slowestHop(e.Mails, e.events, stragglers, farTooLate))
 		}
 		checkWaits(e, "SMS, reminders and messages of other services", others, r)
 		for _, n := range slices.Sorted(maps.Keys(retries)) {
-			if w, ok := reachedBy(retries[n], 0.9); ok && w.lasted > e.shared(promptRetry, w) {
+			if w, ok := reachedBy(retries[n], 0.9); ok && w.lasted > sharedLimit(e.config, e.machine, promptRetry, w) {
 				r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "nine in ten of the %d emails that were due for attempt %s were claimed %s late or later; they spent that time in the queue",
 					len(retries[n]), n, w.lasted.Round(time.Millisecond))
 			}
@@ -63,9 +61,9 @@ var onTime = Check{
 }
 
 func checkWaits(e *Evidence, what string, waits []wait, r *Report) {
-	if w, ok := reachedBy(waits, 0.05); ok && w.lasted > e.shared(ticketBound, w) {
+	if w, ok := reachedBy(waits, 0.05); ok && w.lasted > sharedLimit(e.config, e.machine, ticketBound, w) {
 		r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d %s that no fault delays took %s or longer%s",
-			len(waits), what, w.lasted.Round(time.Millisecond), e.slowestHop(waits, ticketBound))
+			len(waits), what, w.lasted.Round(time.Millisecond), slowestHop(e.Mails, e.events, waits, ticketBound))
 	}
 }
 
@@ -78,7 +76,7 @@ func reachedBy(waits []wait, share float64) (w wait, ok bool) {
 	return percentile.FromTop(waits, share), true
 }
 
-func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
+func addRetry(e *Evidence, retries map[string][]wait, m *Mail, i int) {
 	tr, c := &m.Transitions[i], e.Columns.Mails
 	if !tr.claim || tr.From != stFailed {
 		return
@@ -89,8 +87,8 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 	}
 	w := wait{m.Key, tr.CommitAt.Sub(due), tr.At}
 	since := tr.At - w.lasted.Nanoseconds()
-	if !e.afterOutage(m, since, tr.At) && !e.workerAffected(since, tr.At) && e.faultOf(serverBroker, overlaps(since, tr.At)) == nil &&
-		e.excusing(evidence.BusyMachine, overlaps(since, tr.At)) == nil && !e.restartingBetween(since, tr.At) {
+	if !e.faults.afterOutage(m, since, tr.At) && !e.delays.workerAffected(since, tr.At) && e.faults.ofServer(serverBroker, overlaps(since, tr.At)) == nil &&
+		e.faults.excusing(evidence.BusyMachine, overlaps(since, tr.At)) == nil && !e.processes.restartingBetween(since, tr.At) {
 		n := tr.New[c.Attempts]
 		retries[n] = append(retries[n], w)
 	}

@@ -49,14 +49,14 @@ func (o Outcomes) Plus(p Outcomes) Outcomes {
 func (e *Evidence) Outcomes(chosen func(*Mail) bool) Outcomes {
 	var o Outcomes
 	var delays []float64
-	e.mails(func(m *Mail) {
+	for _, m := range e.Mails.All {
 		if !chosen(m) {
-			return
+			continue
 		}
 		o.addAttempts(e, m)
 		column := o.columnOf(e, m)
 		if column == nil {
-			return
+			continue
 		}
 		*column++
 		o.Confirmed++
@@ -67,7 +67,7 @@ func (e *Evidence) Outcomes(chosen func(*Mail) bool) Outcomes {
 			due := evidence.Op{Intended: e.Due(m)}
 			delays = append(delays, math.Max(0, delay(m, &due)))
 		}
-	})
+	}
 	slices.Sort(delays)
 	o.Latency = percentiles(delays)
 	return o
@@ -82,14 +82,14 @@ func (e *Evidence) Due(m *Mail) int64 {
 			first = min(first, o.Intended)
 		}
 	}
-	return e.dueFrom(m, first)
+	return e.clock.dueFrom(m, first)
 }
 
 // columnOf returns the count that the message belongs to, nil if it was not confirmed.
 func (o *Outcomes) columnOf(e *Evidence, m *Mail) *int {
-	lost, _ := e.lost(m)
+	lost, _ := e.losses.lost(m)
 	switch state := m.State(); {
-	case lost && !e.isOnlyLate(m):
+	case lost && !e.losses.isOnlyLate(m):
 		return &o.Lost
 	case !m.Confirmed():
 		return nil
@@ -99,7 +99,7 @@ func (o *Outcomes) columnOf(e *Evidence, m *Mail) *int {
 		return &o.Delivered
 	case m.discarded():
 		return &o.Discarded
-	case e.waiting(m), state == dead && !m.Alerted(alertDead), state == unknown && !m.Alerted(alertUnknown):
+	case e.Ending.waiting(m), state == dead && !m.Alerted(alertDead), state == unknown && !m.Alerted(alertUnknown):
 		return &o.Pending
 	case state == cancelled, state == "" && m.MayBeCancelled():
 		return &o.Cancelled
@@ -113,13 +113,13 @@ func lacksReply(a *evidence.Attempt) bool { return a.DotAt != 0 && !answered(a) 
 
 // RepliesToNobody counts those of [Outcomes.LostReplies] whose sender had gone before the reply.
 func (e *Evidence) RepliesToNobody() (n int) {
-	e.mails(func(m *Mail) {
+	for _, m := range e.Mails.All {
 		for _, a := range m.Attempts {
 			if lacksReply(a) && a.PeerGone {
 				n++
 			}
 		}
-	})
+	}
 	return n
 }
 
@@ -138,11 +138,11 @@ func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 	}
 	allowed, copies := 0, m.Copies()
 	undecided := 0
-	forgotten := e.excusing(forgottenSend, func(f *evidence.Fault) bool { return cutShort(f) || slices.Contains(f.Keys, m.Key) }) != nil // by a restore
-	for i := 1; i < len(copies) && e.mayDuplicate(m); i++ {
-		if forgotten && i == 1 || e.hasCause(m, copies[i-1], copies[i]) {
+	forgotten := e.faults.excusing(forgottenSend, func(f *evidence.Fault) bool { return cutShort(f) || slices.Contains(f.Keys, m.Key) }) != nil // by a restore
+	for i := 1; i < len(copies) && e.config.mayDuplicate(m); i++ {
+		if forgotten && i == 1 || e.excuses.explainsCopy(m, copies[i-1], copies[i]) {
 			allowed++
-		} else if e.excusesCopy(m, copies[i-1], copies[i]) {
+		} else if excusesCopy(e.excuses, e.slowness, m, copies[i-1], copies[i]) {
 			undecided++
 		}
 	}
@@ -152,6 +152,6 @@ func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 }
 
 // excusesCopy reports that the machine was too slow for a duplicate without a cause to be a failure.
-func (e *Evidence) excusesCopy(m *Mail, before, extra *evidence.Attempt) bool {
-	return e.excuses(Finding{Invariant: "duplicates-explained", Key: m.Key}, e.unrecorded(m, before, min(before.From, extra.From)))
+func excusesCopy(excuses *outcomeExcuses, slowness *slownessRules, m *Mail, before, extra *evidence.Attempt) bool {
+	return slowness.excuses(Finding{Invariant: "duplicates-explained", Key: m.Key}, excuses.unrecorded(m, before, min(before.From, extra.From)))
 }

@@ -12,10 +12,10 @@ import (
 type life struct {
 	deaths []int64
 	pauses []span
-	// cleanExits are the deaths that excuse no duplicate: see [Evidence.markCleanExits].
+	// cleanExits are the deaths that excuse no duplicate: see [processLog.markCleanExits].
 	cleanExits []int64
 	restarts   []span
-	// forcedStops are the times in which a stopping process gave its attempts up: see [Evidence.markForcedStops].
+	// forcedStops are the times in which a stopping process gave its attempts up: see [processLog.markForcedStops].
 	forcedStops []span
 }
 

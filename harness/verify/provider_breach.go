@@ -7,7 +7,7 @@ var providerBreach = Check{
 	Name:      "provider-breach",
 	Statement: "The mail server follows its protocol. Losses and duplicates that it causes by a breach are not the system's.",
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			breaches, stored := 0, 0
 			for _, a := range m.Attempts {
 				if a.Breach {
@@ -25,6 +25,6 @@ var providerBreach = Check{
 			case stored > len(m.Copies()) && stored > 1:
 				r.Find(Pass, m.Key, "duplicated by the mail server: it kept an email that it had refused, or forgot a key that it had promised to keep")
 			}
-		})
+		}
 	},
 }

@@ -13,7 +13,7 @@ var providerIDIsOwn = Check{
 	Name:      "provider-id-is-own",
 	Statement: "A SENT row holds the id that the mail server gave to an accepted attempt of the same email; no other row holds one.",
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for _, row := range m.Rows {
 				r.Looked(1)
 				id := row.ProviderID
@@ -21,7 +21,7 @@ var providerIDIsOwn = Check{
 					return (a.Stored || a.Deduplicated || accepted(a)) && (containsWord(a.Reply, id) || containsWord(a.MessageID, id))
 				}
 				switch {
-				case id == "" && row.State == sent && !m.foundByOperator():
+				case id == "" && row.State == sent && !foundByOperator(m):
 					r.Breach(m.Key, "the row is SENT and holds no id of the mail server")
 				case id != "" && row.State != sent:
 					r.Breach(m.Key, "the row is %s and holds the mail server's id %q", row.State, id)
@@ -29,7 +29,7 @@ var providerIDIsOwn = Check{
 					r.Breach(m.Key, "the row holds the mail server's id %q, which no accepted attempt of this email was given", id)
 				}
 			}
-		})
+		}
 	},
 }
 
@@ -51,6 +51,6 @@ func containsWord(text, word string) bool {
 }
 
 // foundByOperator reports that an operator has, or may have, made the email SENT.
-func (m *Mail) foundByOperator() bool {
+func foundByOperator(m *Mail) bool {
 	return slices.ContainsFunc(m.Ops, func(o *evidence.Op) bool { return o.Name == evidence.OpFound })
 }

@@ -13,19 +13,19 @@ var queueConservation = Check{
 	Run: func(e *Evidence, r *Report) {
 		for i := range e.Final.Queues {
 			r.Looked(1)
-			checkQueue(e, &e.Final.Queues[i], r)
+			checkQueue(e.Final, &e.Final.Queues[i], r)
 		}
 	},
 }
 
-func checkQueue(e *Evidence, q *evidence.QueueState, r *Report) {
+func checkQueue(final *evidence.Final, q *evidence.QueueState, r *Report) {
 	if strings.HasSuffix(q.Name, "dlq") {
-		if q.Messages != len(e.Final.DLQ) || q.Unacked != 0 {
-			r.Behind("", "queue %s counts %d messages (%d unacked), and %d could be read", q.Name, q.Messages, q.Unacked, len(e.Final.DLQ))
+		if q.Messages != len(final.DLQ) || q.Unacked != 0 {
+			r.Behind("", "queue %s counts %d messages (%d unacked), and %d could be read", q.Name, q.Messages, q.Unacked, len(final.DLQ))
 		}
 		return
 	}
-	if len(e.Final.Pending) > 0 {
+	if len(final.Pending) > 0 {
 		return // quiesced evaluates a run that did not become idle
 	}
 	// messages alone shows what at-least-once dead-lettering holds back: it is

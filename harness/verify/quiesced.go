@@ -7,23 +7,23 @@ var quiesced = Check{
 }
 
 func checkQuiesced(e *Evidence, r *Report) {
-	e.mails(func(m *Mail) {
+	for _, m := range e.Mails.All {
 		r.Looked(1)
-		if !e.waiting(m) {
-			return
+		if !e.Ending.waiting(m) {
+			continue
 		}
-		left := e.unfinished(m)
-		if e.LeftBroken() {
+		left := e.Ending.unfinished(m)
+		if e.Ending.LeftBroken {
 			r.Find(Invalid, m.Key, "%s", left.why)
-			return
+			continue
 		}
 		if !left.stalled {
 			r.Find(Undecided, m.Key, "%s", left.why)
-			return
+			continue
 		}
-		if lost, _ := e.lost(m); lost {
-			return // one breach, one finding: nothing-lost has it
+		if lost, _ := e.losses.lost(m); lost {
+			continue // one breach, one finding: nothing-lost has it
 		}
-		r.Slowed(e.stillOnItsWay(m), m.Key, "%s", left.why)
-	})
+		r.Slowed(e.losses.stillOnItsWay(m), m.Key, "%s", left.why)
+	}
 }

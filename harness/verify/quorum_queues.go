@@ -17,7 +17,7 @@ var quorumQueues = Check{
 	Run: func(e *Evidence, r *Report) {
 		for i := range e.Final.Queues {
 			r.Looked(1)
-			checkReplicated(e, &e.Final.Queues[i], r)
+			checkReplicated(e.clock, e.config, e.Ending, &e.Final.Queues[i], r)
 			checkDeadLettering(&e.Final.Queues[i], r)
 		}
 	},
@@ -53,9 +53,9 @@ func checkDeadLettering(q *evidence.QueueState, r *Report) {
 	}
 }
 
-func checkReplicated(e *Evidence, q *evidence.QueueState, r *Report) {
+func checkReplicated(clock runClock, config *systemConfig, ending *Ending, q *evidence.QueueState, r *Report) {
 	want := members
-	if e.Meta.Params[evidence.ParamLightServers] != "" {
+	if config.Params[evidence.ParamLightServers] != "" {
 		want = 1
 	}
 	switch {
@@ -64,6 +64,6 @@ func checkReplicated(e *Evidence, q *evidence.QueueState, r *Report) {
 	case q.Members != want:
 		r.Breach("", "queue %s has %d members, not %d", q.Name, q.Members, want)
 	case q.Leader == "":
-		r.Slowed(between(e.bound(), e.End), "", "queue %s has no leader", q.Name)
+		r.Slowed(between(ending.bound, clock.end), "", "queue %s has no leader", q.Name)
 	}
 }

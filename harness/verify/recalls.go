@@ -12,68 +12,46 @@ import (
 
 // recallCause says why a claim may have been recalled, or returns "". No body may have been sent under the claim, and the row
 // must neither count its attempt nor wait for a delay.
-func recallCause(e *Evidence, c claim) string {
-	if !isUncounted(e, c) || isPutOff(e, c) || slices.ContainsFunc(c.attempts, hasBody) {
+func (failures *failureCauses) recallCause(c claim) string {
+	if !failures.rows.isUncounted(c) || failures.rows.isPutOff(c) || slices.ContainsFunc(c.attempts, hasBody) {
 		return ""
 	}
-	from := e.requested(c) - askedBefore // the place ahead is given before the claim is asked for
-	for i := range e.Attempts {
-		a := &e.Attempts[i]
-		if a.From <= c.end && a.To >= from && holdsUpFollower(e, a) && c.mail.sameChannel(a) && !slices.Contains(c.mail.Attempts, a) {
+	from := failures.rows.requested(c) - askedBefore // the place ahead is given before the claim is asked for
+	for i := range failures.ledger.attempts {
+		a := &failures.ledger.attempts[i]
+		if a.From <= c.end && a.To >= from && failures.ledger.holdsUpFollower(a) && c.mail.sameChannel(a) && !slices.Contains(c.mail.Attempts, a) {
 			return fmt.Sprintf("attempt %d was slow or failed (%s), so an email that was claimed ahead was recalled", a.ID, replyOf(a))
 		}
 	}
-	for i := range e.Faults {
+	for i := range failures.faults {
 		isSlow := func(s evidence.Span) bool { return s.From <= c.end && s.To >= from && lastsASecond(s.From, s.To) }
-		if f := &e.Faults[i]; slices.ContainsFunc(f.Held, isSlow) {
+		if f := &failures.faults[i]; slices.ContainsFunc(f.Held, isSlow) {
 			return fmt.Sprintf("%s held a session, so an email that was claimed ahead was recalled", f.Name)
 		}
 	}
-	if name := stoppedSender(e, e.owners(c), from, c.end); name != "" {
+	if name := stoppedSender(failures.processes, failures.processes.owners(c), from, c.end); name != "" {
 		return name + " got SIGTERM, so an email that was claimed ahead was recalled"
 	}
-	if f := e.faultOf(serverBroker, overlaps(from, c.end)); f != nil {
+	if f := failures.faults.ofServer(serverBroker, overlaps(from, c.end)); f != nil {
 		return fmt.Sprintf("%s may have paused the lane, so an email that was claimed ahead was recalled", f.Name)
 	}
 	return ""
 }
 
-func markRecalls(e *Evidence) {
-	e.mails(func(m *Mail) {
-		for _, c := range e.claims(m) {
-			if !slices.ContainsFunc(c.attempts, refused) && recallCause(e, c) != "" {
+func markRecalls(mails *MailIndex, failures *failureCauses) {
+	for _, m := range mails.All {
+		for _, c := range m.claims() {
+			if !slices.ContainsFunc(c.attempts, refused) && failures.recallCause(c) != "" {
 				c.Recalled = true
 				c.settled.Recalled = true
 			}
 		}
-	})
-}
-
-// isPutOff reports a claim after whose end the row is not due at once. Both times are the database's.
-func isPutOff(e *Evidence, c claim) bool {
-	due, err := parsePGTime(c.settled.New[e.Columns.Mails.NextAttemptAt])
-	return err == nil && due.Sub(c.settled.CommitAt) > retrySlack
-}
-
-func hasBody(a *evidence.Attempt) bool { return a.DotAt > 0 || a.Stage == "body" }
-
-// holdsUpFollower reports an attempt behind which no email may begin. A bad address is none. The sender's second
-// counts from the claim, so it includes a new login, which the attempt does not show.
-func holdsUpFollower(e *Evidence, a *evidence.Attempt) bool {
-	began := a.From
-	if m := e.Mails[a.Key]; m != nil {
-		began = e.leaseStart(m, a)
 	}
-	isBadAddress := a.DotAt == 0 && failedPermanently(a) && !aboutSender(a)
-	hasFailed := (refused(a) && !isBadAddress) || (!answered(a) && (hasBody(a) || madeToFail(a)))
-	return hasFailed || lastsASecond(began, a.To)
 }
-
-func lastsASecond(from, to int64) bool { return to-from+sameInstant >= slowAttempt }
 
 // stoppedSender returns one of the processes that got SIGTERM in [from, to], or "".
-func stoppedSender(e *Evidence, names []string, from, to int64) string {
-	for _, p := range e.Processes {
+func stoppedSender(processes *processLog, names []string, from, to int64) string {
+	for _, p := range processes.events {
 		if p.Event == "terminated" && p.At >= from && p.At <= to+int64(signalDelay) && slices.Contains(names, p.Name) {
 			return p.Name
 		}
@@ -86,16 +64,16 @@ func stoppedSender(e *Evidence, names []string, from, to int64) string {
 func dropAbandonedEnvelopes(e *Evidence) {
 	before := emailsBeforeLastEnvelopes(e.Attempts)
 	abandoned := map[*evidence.Attempt]bool{}
-	e.mails(func(m *Mail) {
+	for _, m := range e.Mails.All {
 		for _, a := range m.Attempts {
 			if holder := before[a]; holder != nil && isAbandoned(e, m, a, holder) {
 				abandoned[a] = true
 			}
 		}
-	})
-	e.mails(func(m *Mail) {
+	}
+	for _, m := range e.Mails.All {
 		m.Attempts = slices.DeleteFunc(m.Attempts, func(a *evidence.Attempt) bool { return abandoned[a] })
-	})
+	}
 }
 
 // emailsBeforeLastEnvelopes maps each attempt without a body that ends an SMTP session to the attempt before it, if that has
@@ -125,18 +103,18 @@ func emailsBeforeLastEnvelopes(attempts []evidence.Attempt) map[*evidence.Attemp
 
 // isAbandoned needs a claim that was committed before the holder's reply, and a cause for which its sender did not go on.
 func isAbandoned(e *Evidence, m *Mail, a, holder *evidence.Attempt) bool {
-	return slices.ContainsFunc(e.claims(m), func(c claim) bool {
+	return slices.ContainsFunc(m.claims(), func(c claim) bool {
 		if c.At > holder.To+sameInstant || c.end < holder.From {
 			return false
 		}
-		if killed, _ := e.crash(a, holder.From, a.From); killed != "" {
+		if killed, _ := e.processes.crash(a, holder.From, a.From); killed != "" {
 			return true
 		}
-		if recallCause(e, c) == "" {
+		if e.failures.recallCause(c) == "" {
 			return false
 		}
 		// Without a backup, a sender that has read a deferral or a rejection counts the attempt.
-		isUnread := !refused(a) || (counts(a) && !e.hasBackup())
-		return holdsUpFollower(e, holder) || isUnread
+		isUnread := !refused(a) || (counts(a) && !e.config.hasBackup())
+		return e.ledger.holdsUpFollower(holder) || isUnread
 	})
 }

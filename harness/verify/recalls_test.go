@@ -53,7 +53,7 @@ func TestARecallNeedsItsCauseNoBodyAndNoCountedAttempt(t *testing.T) {
 			follower.after(time.Second).claimed(worker).try().sent()
 			res := w.rest().evaluate()
 			require.Equal(t, c.excused, !slices.Contains(foundBy(res), "failures-have-a-cause"), explain(res))
-			claim := verify.NewEvidence(w.history(), verify.ColumnsOf(w.history())).Mails[follower.key].Transitions[1]
+			claim := verify.NewEvidence(w.history(), verify.ColumnsOf(w.history())).Mails.ByKey[follower.key].Transitions[1]
 			require.Equal(t, c.excused, claim.Recalled)
 		})
 	}

@@ -10,7 +10,7 @@ var relayComplete = Check{
 }
 
 func checkRelay(e *Evidence, r *Report) {
-	if why := e.missing(needsOutbox); why != "" {
+	if why := missingEvidence(e.Columns.Mails, e.Changes, e.Final, needsOutbox); why != "" {
 		r.skip("%s", why)
 		return
 	}
@@ -21,7 +21,7 @@ func checkRelay(e *Evidence, r *Report) {
 		r.Looked(1)
 		rec := first[o.EventID]
 		if rec == nil {
-			checkUnrelayed(e, o, r)
+			checkUnrelayed(e.Final, o, r)
 			continue
 		}
 		if before := last[o.Booking]; before != nil {
@@ -47,11 +47,11 @@ func firstRecords(topic []evidence.TopicRecord) map[string]*evidence.TopicRecord
 	return first
 }
 
-func checkUnrelayed(e *Evidence, o *evidence.OutboxLeft, r *Report) {
+func checkUnrelayed(final *evidence.Final, o *evidence.OutboxLeft, r *Report) {
 	switch {
 	case o.Published:
 		r.Breach(o.Key, "event %s is marked published, and the topic holds no record of it", o.EventID)
-	case o.Dead, e.Final.Pending[o.Key] != "":
+	case o.Dead, final.Pending[o.Key] != "":
 		// nothing-lost wants its alert; quiesced evaluates what still waits.
 	default:
 		r.Behind(o.Key, "event %s was committed and never published", o.EventID)

@@ -18,7 +18,7 @@ var repeatsExplained = Check{
 	Statement: "The system publishes an event once. A repeat needs a fault of the publishing service, its database or Kafka before the event was marked as published.",
 	needs:     needsTopic,
 	Run: func(e *Evidence, r *Report) {
-		marks, relays := e.outboxMarks(), e.relays()
+		relays := relayLives(e.processes, e.Attempts)
 		first := map[string]*evidence.TopicRecord{}
 		topic := slices.Clone(e.Final.Topic)
 		slices.SortStableFunc(topic, func(a, b evidence.TopicRecord) int { return cmp.Compare(a.At, b.At) })
@@ -34,10 +34,10 @@ var repeatsExplained = Check{
 				continue
 			}
 			until := rec.At
-			if mark, ok := marks[rec.EventID]; ok {
+			if mark, ok := e.events.published[rec.EventID]; ok {
 				until = min(until, mark)
 			}
-			if e.relayAffected(relays, before.At-sameInstant, until+sameInstant) {
+			if relayAffected(e.faults, relays, before.At-sameInstant, until+sameInstant) {
 				continue
 			}
 			r.Slowed(between(before.At, until), rec.Key, "event %s was published %d ms after it had been published (partition %d, offsets %d and %d), and no fault kept the relay from marking it",
@@ -46,27 +46,15 @@ var repeatsExplained = Check{
 	},
 }
 
-// outboxMarks are the times at which events were marked as published, by their id.
-func (e *Evidence) outboxMarks() map[string]int64 {
-	marks := map[string]int64{}
-	for i := range e.Changes {
-		c := &e.Changes[i]
-		if id := c.New[e.Columns.OutboxEvent]; c.Table == e.Columns.Outbox && id != "" && c.New[e.Columns.OutboxPublished] != "" && marks[id] == 0 {
-			marks[id] = c.At
-		}
-	}
-	return marks
-}
-
-// relays are the lives of the processes that may publish events: those that send no
+// relayLives are the lives of the processes that may publish events: those that send no
 // email.
-func (e *Evidence) relays() []*life {
+func relayLives(processes *processLog, attempts []evidence.Attempt) []*life {
 	senders := map[string]bool{}
-	for i := range e.Attempts {
-		senders[e.process(e.Attempts[i].Client)] = true
+	for i := range attempts {
+		senders[processes.ofClient(attempts[i].Client)] = true
 	}
 	var relays []*life
-	for name, l := range e.lives {
+	for name, l := range processes.lives {
 		if !senders[name] {
 			relays = append(relays, l)
 		}
@@ -76,8 +64,8 @@ func (e *Evidence) relays() []*life {
 
 // relayAffected reports a fault in [from, to] that can keep the relay from marking an event as
 // published. It may affect the relay's process, the database or Kafka.
-func (e *Evidence) relayAffected(relays []*life, from, to int64) bool {
+func relayAffected(faults faultLog, relays []*life, from, to int64) bool {
 	from -= publishTolerance.Nanoseconds()
 	return slices.ContainsFunc(relays, func(l *life) bool { return l.interrupted(from, to) }) ||
-		e.excusing(evidence.RepeatedEvent, overlaps(from, to)) != nil
+		faults.excusing(evidence.RepeatedEvent, overlaps(from, to)) != nil
 }

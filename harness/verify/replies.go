@@ -115,3 +115,5 @@ func refusedByBackup(a *evidence.Attempt) bool {
 func counts(a *evidence.Attempt) bool {
 	return (a.DotAt > 0 || refused(a)) && !aboutSender(a) && !refusedByBackup(a)
 }
+
+func hasBody(a *evidence.Attempt) bool { return a.DotAt > 0 || a.Stage == "body" }

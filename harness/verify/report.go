@@ -21,7 +21,7 @@ type Report struct {
 	Figures *Figures
 
 	check    string
-	evidence *Evidence
+	slowness *slownessRules
 	out      Outcome
 }
 
@@ -42,17 +42,19 @@ func (r *Report) Breach(key, format string, args ...any) {
 
 // Missed reports a time limit that began at from and was still missed at to.
 func (r *Report) Missed(from, to int64, key, format string, args ...any) {
-	r.add(Missed(r.evidence.History, r.finding(key, format, args...), from, to))
+	r.add(r.slowness.machine.missed(r.finding(key, format, args...), from, to))
 }
 
-// Slowed reports a failure that slowness in the span can explain: see [Evidence.Slowed].
+// Slowed reports a failure that slowness in the span can explain. The zero span means that the evidence rules
+// slowness out.
 func (r *Report) Slowed(during evidence.Span, key, format string, args ...any) {
-	r.add(r.evidence.Slowed(r.finding(key, format, args...), during))
+	r.add(r.slowness.slowed(r.finding(key, format, args...), during))
 }
 
-// Behind reports a final state that more work could make right: see [Evidence.Behind].
+// Behind reports a final state that more work could make right. That is no failure of a system which was still
+// working, or which the scenario has left broken.
 func (r *Report) Behind(key, format string, args ...any) {
-	r.add(r.evidence.Behind(r.finding(key, format, args...)))
+	r.add(r.slowness.behind(r.finding(key, format, args...)))
 }
 
 // Find reports what is no failure of the system.

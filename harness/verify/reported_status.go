@@ -19,19 +19,19 @@ var reportedStatusIsTrue = Check{
 	Name:      "reported-status-is-true",
 	Statement: "The reported status of an email is true. It is sent or too-late if the customer has the email, and cancelled or failed if the email will not come. It is pending while the outcome is unknown (C-12), also after a replay. It covers the emails that an operator sent again.",
 	Run: func(e *Evidence, r *Report) {
-		if e.Final.Reported == nil && !e.withoutBookings() {
+		if e.Final.Reported == nil && !withoutBookings(e.config, e.Ops) {
 			r.skip("the reported status was not recorded")
 			return
 		}
-		e.mails(func(m *Mail) {
-			all := e.sendings(m)
+		for _, m := range e.Mails.All {
+			all := sendingsOf(e.Mails, m)
 			checkAnswers(all, r)
 			got, asked := e.Final.Reported[m.Key]
-			if !asked || len(m.Rows) == 0 || slices.ContainsFunc(all, e.waiting) {
-				return
+			if !asked || len(m.Rows) == 0 || slices.ContainsFunc(all, e.Ending.waiting) {
+				continue
 			}
 			r.Looked(1)
-			if want := all.mayBeReported(e.Meta.Params[evidence.ParamReportsReplays] != ""); !slices.Contains(want, got) {
+			if want := all.mayBeReported(e.config.Params[evidence.ParamReportsReplays] != ""); !slices.Contains(want, got) {
 				beforeResend := len(all) > 1 && (got == failed || got == bounced)
 				behind := got == pending || got == failed && m.deaths() > 0 || got == sent && all.has(sent)
 				text := fmt.Sprintf("the reported status is %q; the row says %s and the mail server has %d copies, so it should be %s",
@@ -42,17 +42,17 @@ var reportedStatusIsTrue = Check{
 					r.Breach(m.Key, "%s", text)
 				}
 			}
-		})
+		}
 	},
 }
 
 // sendings are an email, and after it those that an operator made of it with send-again.
 type sendings []*Mail
 
-func (e *Evidence) sendings(m *Mail) sendings {
+func sendingsOf(mails *MailIndex, m *Mail) sendings {
 	all := sendings{m}
 	for {
-		next := e.Mails[m.Key+":resend:"+strconv.Itoa(len(all))]
+		next := mails.ByKey[m.Key+":resend:"+strconv.Itoa(len(all))]
 		if next == nil || len(next.Rows) == 0 {
 			return all
 		}
@@ -76,8 +76,8 @@ func (all sendings) copies() (n int) {
 	return n
 }
 
-// arrived reports a sent email about which the mail server has scripted no later report.
-func (m *Mail) arrived() bool {
+// hasArrived reports a sent email about which the mail server has scripted no later report.
+func hasArrived(m *Mail) bool {
 	return m.State() == sent && !slices.ContainsFunc(m.Attempts, func(a *evidence.Attempt) bool { return strings.Contains(a.Fault, "lifecycle:") })
 }
 
@@ -100,12 +100,12 @@ func checkAnswers(all sendings, r *Report) {
 func (all sendings) mayBeReported(reportsReplays bool) []string {
 	open := slices.ContainsFunc(all.states(), func(s string) bool { return !slices.Contains([]string{sent, cancelled, dead, expired}, s) })
 	switch first := all[0]; {
-	case len(all) > 1 && slices.ContainsFunc(all, (*Mail).arrived):
-		return first.statusesIfSent()
+	case len(all) > 1 && slices.ContainsFunc(all, hasArrived):
+		return statusesIfSent(first)
 	case all.has(sent) && open:
-		return append(first.statusesIfSent(), pending)
+		return append(statusesIfSent(first), pending)
 	case all.has(sent):
-		return append(first.statusesIfSent(), bounced)
+		return append(statusesIfSent(first), bounced)
 	case open && first.deaths() > 0 && !reportsReplays:
 		return []string{pending, failed}
 	case open:
@@ -119,7 +119,7 @@ func (all sendings) mayBeReported(reportsReplays bool) []string {
 }
 
 // statusesIfSent returns what may be reported if the customer has the email.
-func (m *Mail) statusesIfSent() []string {
+func statusesIfSent(m *Mail) []string {
 	statuses := []string{sent}
 	for _, o := range m.Ops {
 		if o.Name == "cancel" && o.Outcome == evidence.OpOK {

@@ -13,36 +13,36 @@ import (
 
 // timeoutOfEarlierRelease returns the span in which that release weighed the machine for the finding f, or zero.
 // during is today's span.
-func (e *Evidence) timeoutOfEarlierRelease(f Finding, during evidence.Span) evidence.Span {
-	m := e.Mails[f.Key]
+func (slowness *slownessRules) timeoutOfEarlierRelease(f Finding, during evidence.Span) evidence.Span {
+	m := slowness.mails.ByKey[f.Key]
 	switch f.Invariant {
 	case "duplicates-explained", "no-needless-send":
 		return during // see replyTimeoutOfEarlierRelease
 	case "repeats-explained":
-		return e.relayTimeoutOfEarlierRelease(during)
+		return slowness.relayTimeoutOfEarlierRelease(during)
 	case "failures-have-a-cause":
 		showsTimeout := func(c claim) bool {
-			return c.held() == during && (e.reachedLimit(c) || e.timedOutBeforeDot(c) || e.costNothing(c))
+			return c.held() == during && (slowness.rows.reachedLimit(c) || slowness.rows.timedOutBeforeDot(c) || slowness.rows.costNothing(c))
 		}
-		if slices.ContainsFunc(e.claims(m), showsTimeout) {
+		if slices.ContainsFunc(m.claims(), showsTimeout) {
 			return during
 		}
 	case "unknown-justified":
 		if strings.HasPrefix(f.Text, needlessUnknown) && len(m.Attempts) > 0 && during != (evidence.Span{}) {
 			return during
 		}
-		return e.timedOutClaim(m)
+		return slowness.timedOutClaim(m)
 	case "dead-justified", "retry-discipline", "exact-attempts", "dead-at-once", "transient-beside", "shutdown-finishes-attempts":
-		return e.timedOutClaim(m)
+		return slowness.timedOutClaim(m)
 	}
 	return evidence.Span{}
 }
 
-func (e *Evidence) timedOutClaim(m *Mail) evidence.Span {
+func (slowness *slownessRules) timedOutClaim(m *Mail) evidence.Span {
 	if m == nil {
 		return evidence.Span{}
 	}
-	if c, ok := e.timedOut(m); ok {
+	if c, ok := slowness.failures.timedOut(m); ok {
 		return c.held()
 	}
 	return evidence.Span{}
@@ -51,18 +51,18 @@ func (e *Evidence) timedOutClaim(m *Mail) evidence.Span {
 // relayTimeout is the relay's timeout for a statement.
 const relayTimeout = int64(5 * time.Second)
 
-func (e *Evidence) relayTimeoutOfEarlierRelease(unmarked evidence.Span) evidence.Span {
+func (slowness *slownessRules) relayTimeoutOfEarlierRelease(unmarked evidence.Span) evidence.Span {
 	switch {
 	case unmarked.To-unmarked.From >= relayTimeout:
 		return unmarked
-	case e.Meta.Params[evidence.ParamShortTimers] == "true": // one of them may have begun before the first publish
+	case slowness.config.Params[evidence.ParamShortTimers] == "true": // one of them may have begun before the first publish
 		return between(unmarked.From-relayTimeout, unmarked.To)
 	}
 	return evidence.Span{}
 }
 
 // replyTimeoutOfEarlierRelease returns the span of the claim c if the sender's time for its attempt a was over.
-func (e *Evidence) replyTimeoutOfEarlierRelease(c *claim, a *evidence.Attempt) evidence.Span {
+func (excuses *outcomeExcuses) replyTimeoutOfEarlierRelease(c *claim, a *evidence.Attempt) evidence.Span {
 	if c == nil || c.next == stSent || a.DotAt == 0 {
 		return evidence.Span{}
 	}
@@ -70,8 +70,8 @@ func (e *Evidence) replyTimeoutOfEarlierRelease(c *claim, a *evidence.Attempt) e
 	if gaveUp > a.To+int64(dotTolerance) {
 		gaveUp = a.To
 	}
-	waited := gaveUp - e.requested(*c) + sameInstant
-	if c.settled != nil && c.next != stSending && waited >= max(e.sendLimit(), e.replyDeadline.Nanoseconds()) {
+	waited := gaveUp - excuses.rows.requested(*c) + sameInstant
+	if c.settled != nil && c.next != stSending && waited >= max(excuses.config.sendLimit(), excuses.config.replyDeadline.Nanoseconds()) {
 		return c.held()
 	}
 	return evidence.Span{}

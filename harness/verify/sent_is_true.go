@@ -4,9 +4,9 @@ var sentIsTrue = Check{
 	Name:      "sent-is-true",
 	Statement: "SENT means that the customer has the email. CANCELLED, DEAD and EXPIRED mean that the customer does not have it.",
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if len(m.Rows) == 0 {
-				return
+				continue
 			}
 			r.Looked(1)
 			copies := len(m.Copies())
@@ -19,7 +19,7 @@ var sentIsTrue = Check{
 				if copies > 0 {
 					r.Breach(m.Key, "the row says %s, and the customer has %d copies", m.State(), copies)
 				}
-				return
+				continue
 			}
 			// A replay hides this from the final state, and sends a second copy.
 			for i := range m.Transitions {
@@ -27,6 +27,6 @@ var sentIsTrue = Check{
 					r.Breach(m.Key, "the row became DEAD when the customer had a copy (commit %d)", tr.Order)
 				}
 			}
-		})
+		}
 	},
 }

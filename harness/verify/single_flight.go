@@ -9,22 +9,21 @@ var singleFlight = Check{
 	Statement: "One worker at a time owns an email. Each claim raises the fencing token by one, and is committed before the email is sent. No claim is made before the previous lease has expired.",
 	needs:     needsWAL,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for i := range m.Transitions {
-				checkClaim(e, m, &m.Transitions[i], r)
+				checkClaim(e.Columns.Mails, m, &m.Transitions[i], r)
 				checkOneTransaction(m, i, r)
 			}
-		})
+		}
 	},
 }
 
-func checkClaim(e *Evidence, m *Mail, tr *Transition, r *Report) {
-	c := e.Columns.Mails
+func checkClaim(columns MailColumns, m *Mail, tr *Transition, r *Report) {
 	if tr.Before == nil || tr.New == nil {
 		return
 	}
-	before, ok1 := number(tr.Before, c.Token)
-	after, ok2 := number(tr.New, c.Token)
+	before, ok1 := number(tr.Before, columns.Token)
+	after, ok2 := number(tr.New, columns.Token)
 	if !ok1 || !ok2 {
 		return
 	}
@@ -41,9 +40,9 @@ func checkClaim(e *Evidence, m *Mail, tr *Transition, r *Report) {
 	if tr.From != stSending {
 		return
 	}
-	until, err := parsePGTime(tr.Before[c.LockedUntil])
+	until, err := parsePGTime(tr.Before[columns.LockedUntil])
 	if err != nil {
-		r.Find(HarnessError, m.Key, "column %s of a row that is being sent: %v", c.LockedUntil, err)
+		r.Find(HarnessError, m.Key, "column %s of a row that is being sent: %v", columns.LockedUntil, err)
 		return
 	}
 	if tr.CommitAt.Before(until) {

@@ -2,34 +2,45 @@ package verify
 
 import "mailproof/harness/evidence"
 
-// Slowed returns the finding f as a failure that slowness in the span can explain. The zero span means that the
+// slownessRules give a failure its verdict, if a timeout or a slow machine can explain it. Checks use them through
+// their [Report].
+type slownessRules struct {
+	config   *systemConfig
+	machine  machineLoad
+	mails    *MailIndex
+	rows     *rowLog
+	ending   *Ending
+	failures *failureCauses
+}
+
+// slowed returns the finding f as a failure that slowness in the span can explain. The zero span means that the
 // evidence rules slowness out.
-func (e *Evidence) Slowed(f Finding, during evidence.Span) Finding {
+func (slowness *slownessRules) slowed(f Finding, during evidence.Span) Finding {
 	f.Verdict = Fail
-	if !measuresStalls(e.History) {
-		during = e.timeoutOfEarlierRelease(f, during)
+	if !slowness.config.measuresStalls() {
+		during = slowness.timeoutOfEarlierRelease(f, during)
 	}
 	if during == (evidence.Span{}) {
 		return f
 	}
-	return Missed(e.History, f, during.From, during.To)
+	return slowness.machine.missed(f, during.From, during.To)
 }
 
-// Behind returns the finding f about a final state that more work could make right. That proves nothing about a system
+// behind returns the finding f about a final state that more work could make right. That proves nothing about a system
 // which was still working, or which the scenario has left broken.
-func (e *Evidence) Behind(f Finding) Finding {
+func (slowness *slownessRules) behind(f Finding) Finding {
 	switch {
-	case e.LeftBroken():
+	case slowness.ending.LeftBroken:
 		f.Verdict = Invalid
-	case e.busy():
+	case slowness.ending.busy():
 		f.Verdict = Undecided
 	default:
-		return e.Slowed(f, e.Lifetime(f.Key))
+		return slowness.slowed(f, slowness.mails.Lifetime(f.Key))
 	}
 	return f
 }
 
 // excuses reports that the machine was too slow for the finding f to be a failure.
-func (e *Evidence) excuses(f Finding, during evidence.Span) bool {
-	return e.Slowed(f, during).Verdict != Fail
+func (slowness *slownessRules) excuses(f Finding, during evidence.Span) bool {
+	return slowness.slowed(f, during).Verdict != Fail
 }

@@ -16,9 +16,9 @@ var statedRateIsKept = Check{
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		rate, err := strconv.ParseFloat(e.setting("PROVIDER_RATE"), 64)
+		rate, err := strconv.ParseFloat(e.config.variable("PROVIDER_RATE"), 64)
 		// Without the database, each process goes on with what it has last read.
-		mayBeAlone := e.faultOf(serverDatabase, overlaps(e.Start, e.End)) != nil || e.workerAffected(e.Start, e.End)
+		mayBeAlone := e.faults.ofServer(serverDatabase, overlaps(e.clock.start, e.clock.end)) != nil || e.delays.workerAffected(e.clock.start, e.clock.end)
 		if err != nil || mayBeAlone {
 			return
 		}
@@ -31,14 +31,14 @@ var statedRateIsKept = Check{
 		slices.Sort(began)
 		r.Looked(len(began))
 		ahead := 0.0
-		emptyAt := e.Start
+		emptyAt := e.clock.start
 		for i := 1; i < len(began); i++ {
 			ahead = max(0, ahead+1-rate*time.Duration(began[i]-began[i-1]).Seconds())
 			if ahead == 0 {
 				emptyAt = began[i]
 			}
 			if ahead > rate+ticketsAhead {
-				r.Slowed(between(emptyAt, began[i]), "", "at %s the senders were %.0f emails ahead of the stated %g a second", e.ms(began[i]), ahead, rate)
+				r.Slowed(between(emptyAt, began[i]), "", "at %s the senders were %.0f emails ahead of the stated %g a second", e.clock.ms(began[i]), ahead, rate)
 				return
 			}
 		}

@@ -11,13 +11,13 @@ var stopIsHonoured = Check{
 	Statement: "Once the stop of a campaign is acknowledged, no further email of it is claimed: what had not been claimed is never sent (C-14).",
 	needs:     needsWAL,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if m.Campaign == "" {
-				return
+				continue
 			}
-			stopped := m.stoppedAt()
+			stopped := stoppedAt(m)
 			if stopped == 0 {
-				return
+				continue
 			}
 			r.Looked(1)
 			for i := range m.Transitions {
@@ -26,13 +26,13 @@ var stopIsHonoured = Check{
 					r.Missed(stopped, tr.At, m.Key, "claimed %s after the stop of campaign %s had been acknowledged (commit %d)", late.Round(time.Millisecond), m.Campaign, tr.Order)
 				}
 			}
-		})
+		}
 	},
 }
 
 // stoppedAt is when the first acknowledged stop of the email's campaign returned,
 // 0 if there was none.
-func (m *Mail) stoppedAt() int64 {
+func stoppedAt(m *Mail) int64 {
 	for _, o := range m.Ops {
 		if o.Name == "stop" && o.Outcome == evidence.OpOK {
 			return o.Return

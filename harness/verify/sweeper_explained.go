@@ -27,102 +27,92 @@ var sweeperExplained = Check{
 			return
 		}
 		recovered := 0
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for i := range m.Transitions {
-				if e.recovers(&m.Transitions[i]) {
+				if e.rows.recovers(&m.Transitions[i]) {
 					recovered++
 					r.Looked(1)
-					e.checkRecovery(m, i, r)
+					checkRecovery(e, m, i, r)
 				}
 			}
-		})
+		}
 		checkRecoveryCounters(e, recovered, r)
 	},
 }
 
-// recoveryRule says which faults explain a recovery in a run.
-type recoveryRule int
-
-const (
-	// anyFaultRule judges a saved run that does not state the sweeper's grace: see [Evidence.anyFaultExplains].
-	anyFaultRule recoveryRule = iota
-	// ownCauseRule is the rule of the statement above.
-	ownCauseRule
-)
-
 // checkRecovery looks for the cause of the recovery at index i.
-func (e *Evidence) checkRecovery(m *Mail, i int, r *Report) {
+func checkRecovery(e *Evidence, m *Mail, i int, r *Report) {
 	tr := &m.Transitions[i]
-	since, explained := e.explainRecovery(m, i)
+	since, explained := explainRecovery(e, m, i)
 	if !explained {
 		r.Missed(since, tr.At, m.Key, "the sweeper recovered it at %s, %s after its last step (%s), and no fault can have taken its message or its worker since",
-			e.ms(tr.At), time.Duration(tr.At-since).Round(time.Millisecond), tr.From)
+			e.clock.ms(tr.At), time.Duration(tr.At-since).Round(time.Millisecond), tr.From)
 	}
 }
 
 // explainRecovery returns the time of the email's last step, and whether a fault since then explains the recovery.
-func (e *Evidence) explainRecovery(m *Mail, i int) (since int64, explained bool) {
-	if e.recoveryRule == anyFaultRule {
-		return e.anyFaultExplains(m, i)
+func explainRecovery(e *Evidence, m *Mail, i int) (since int64, explained bool) {
+	if !e.config.statesSweepGrace() {
+		return anyFaultExplains(e.faults, e.rows, e.delays, m, i)
 	}
-	n, isFirst := e.neglectBefore(m, i)
+	n, isFirst := neglectBefore(e.clock, e.rows, m, i)
 	if !isFirst { // a repeated recovery has the cause of the first
 		return n.from, true
 	}
-	return n.from, e.hasOwnCause(n)
+	return n.from, hasOwnCause(e.config, e.faults, e.processes, n)
 }
 
 // hasOwnCause reports something that can have taken the email's own message or worker, or that the email waited for.
 // n is the time from the email's last step to its recovery.
-func (e *Evidence) hasOwnCause(n neglect) bool {
+func hasOwnCause(config *systemConfig, faults faultLog, processes *processLog, n neglect) bool {
 	switch {
-	case e.lostItsWorker(n), e.lostItsPublisher(n), e.waitedForPausedProcess(n), e.hadNoSender(n):
+	case lostItsWorker(processes, n), lostItsPublisher(processes, n), waitedForPausedProcess(processes, n), hadNoSender(config, processes, n):
 		return true
-	case e.installed(func(f *evidence.Fault) bool { return faultExplains(f, n) }) != nil:
+	case faults.installed(func(f *evidence.Fault) bool { return faultExplains(f, n) }) != nil:
 		return true
 	}
-	return e.afterOutage(n.mail, max(n.from, n.to-pausedAfterOutage), n.to)
+	return faults.afterOutage(n.mail, max(n.from, n.to-pausedAfterOutage), n.to)
 }
 
 // lostItsWorker reports that a process which may have held the email's claim was interrupted. A clean stop finishes
 // its claims.
-func (e *Evidence) lostItsWorker(n neglect) bool {
+func lostItsWorker(processes *processLog, n neglect) bool {
 	if n.claim == nil {
 		return false
 	}
-	return slices.ContainsFunc(e.owners(*n.claim), func(name string) bool {
-		return e.lives[name].withoutCleanExits().interrupted(n.from, n.to)
+	return slices.ContainsFunc(processes.owners(*n.claim), func(name string) bool {
+		return processes.lives[name].withoutCleanExits().interrupted(n.from, n.to)
 	})
 }
 
 // lostItsPublisher reports that a sending process stopped before the broker had confirmed the email's message.
-func (e *Evidence) lostItsPublisher(n neglect) bool {
+func lostItsPublisher(processes *processLog, n neglect) bool {
 	if n.unconfirmed == nil {
 		return false
 	}
-	return slices.ContainsFunc(e.senders, func(name string) bool {
-		return slices.ContainsFunc(e.stops(name), n.unconfirmed.overlaps)
+	return slices.ContainsFunc(processes.senders, func(name string) bool {
+		return slices.ContainsFunc(processes.stops(name), n.unconfirmed.overlaps)
 	})
 }
 
 // waitedForPausedProcess reports a pause of a sending process, which keeps the messages that it has prefetched.
-func (e *Evidence) waitedForPausedProcess(n neglect) bool {
-	return slices.ContainsFunc(e.senders, func(name string) bool {
-		return slices.ContainsFunc(e.lives[name].pauses, func(pause span) bool { return n.waitedFor(pause, reconnectTime) })
+func waitedForPausedProcess(processes *processLog, n neglect) bool {
+	return slices.ContainsFunc(processes.senders, func(name string) bool {
+		return slices.ContainsFunc(processes.lives[name].pauses, func(pause span) bool { return n.waitedFor(pause, reconnectTime) })
 	})
 }
 
 // hadNoSender reports that all sending processes were down for a whole grace of the email's lane.
-func (e *Evidence) hadNoSender(n neglect) bool {
-	return e.allDown(e.senders, maxRestart).within(n.from, n.to) >= e.graceOf(n.mail)
+func hadNoSender(config *systemConfig, processes *processLog, n neglect) bool {
+	return processes.allDown(processes.senders, maxRestart).within(n.from, n.to) >= graceOf(config, n.mail)
 }
 
 // graceOf returns the sweeper's grace in the email's lane.
-func (e *Evidence) graceOf(m *Mail) time.Duration {
+func graceOf(config *systemConfig, m *Mail) time.Duration {
 	if m.Campaign != "" {
-		return e.sweepGrace
+		return config.sweepGrace
 	}
-	return cmp.Or(e.ticketGrace, e.sweepGrace)
+	return cmp.Or(config.ticketGrace, config.sweepGrace)
 }
 
 // faultExplains reports that an injected fault can have taken the email's message or worker, or has kept it waiting.
@@ -160,21 +150,23 @@ func checkRecoveryCounters(e *Evidence, recovered int, r *Report) {
 			}
 		}
 	}
-	if int(total) > recovered && !e.mayLoseAlert() {
+	if int(total) > recovered && !mayLoseAlert(e) {
 		// A lease also runs out on a machine that is too busy.
-		r.Missed(e.Start, e.End, "", "%s, and no fault affected a process, the database or the broker", strings.Join(names, ", "))
+		r.Missed(e.clock.start, e.clock.end, "", "%s, and no fault affected a process, the database or the broker", strings.Join(names, ", "))
 	}
 }
 
 // mayLoseAlert reports a fault that can come between a row's last change and its dead letter or alert. The sweeper
 // counts those recoveries without a change of the row. A clean stop is no such fault.
-func (e *Evidence) mayLoseAlert() bool {
-	if e.recoveryRule == anyFaultRule {
-		return e.mayLoseMessage(&Mail{}, e.Start, e.End)
+func mayLoseAlert(e *Evidence) bool {
+	if !e.config.statesSweepGrace() {
+		return e.delays.mayLoseMessage(&Mail{}, e.clock.start, e.clock.end)
 	}
-	crashed := func(name string) bool { return e.lives[name].withoutCleanExits().interrupted(e.Start, e.End) }
-	return slices.ContainsFunc(e.senders, crashed) || e.cutShortDuring(e.Start, e.End) != nil ||
-		e.excusing(evidence.LostMessage, overlaps(e.Start, e.End)) != nil
+	crashed := func(name string) bool {
+		return e.processes.lives[name].withoutCleanExits().interrupted(e.clock.start, e.clock.end)
+	}
+	return slices.ContainsFunc(e.processes.senders, crashed) || e.faults.cutShortDuring(e.clock.start, e.clock.end) != nil ||
+		e.faults.excusing(evidence.LostMessage, overlaps(e.clock.start, e.clock.end)) != nil
 }
 
 // neglect is the time from an email's last step to its first recovery since.
@@ -189,22 +181,22 @@ type neglect struct {
 
 // neglectBefore returns the neglect that the recovery at index i ended. isFirst is false for a repeated recovery,
 // which has the cause of the first.
-func (e *Evidence) neglectBefore(m *Mail, i int) (n neglect, isFirst bool) {
-	n = neglect{span: span{from: e.Start, to: m.Transitions[i].At}, mail: m}
+func neglectBefore(clock runClock, rows *rowLog, m *Mail, i int) (n neglect, isFirst bool) {
+	n = neglect{span: span{from: clock.start, to: m.Transitions[i].At}, mail: m}
 	for j := i - 1; j >= 0; j-- {
 		step := &m.Transitions[j]
 		switch {
-		case e.recovers(step):
+		case rows.recovers(step):
 			return n, false
 		case step.claim:
-			claims := e.claims(m)
+			claims := m.claims()
 			n.claim = &claims[slices.IndexFunc(claims, func(c claim) bool { return c.Transition == step })]
-			n.from = e.requested(*n.claim) - sameInstant
+			n.from = rows.requested(*n.claim) - sameInstant
 			return n, true
 		case step.From != step.To:
-			n.from = e.began(step) - sameInstant
+			n.from = rows.began(step) - sameInstant
 			if step.From != stSending { // after an attempt, the worker keeps its message until the next is confirmed
-				n.unconfirmed = &span{from: e.dueFrom(m, n.from), to: e.confirmedBy(m, j, i) + sameInstant}
+				n.unconfirmed = &span{from: clock.dueFrom(m, n.from), to: confirmedBy(rows.columns, m, j, i) + sameInstant}
 			}
 			return n, true
 		}
@@ -214,10 +206,10 @@ func (e *Evidence) neglectBefore(m *Mail, i int) (n neglect, isFirst bool) {
 
 // confirmedBy returns by when the broker had confirmed the message of the step at index step: the row was marked
 // as published, or the upload of its campaign was acknowledged. Without either, it is the time of the recovery.
-func (e *Evidence) confirmedBy(m *Mail, step, recovery int) int64 {
+func confirmedBy(columns MailColumns, m *Mail, step, recovery int) int64 {
 	by := m.Transitions[recovery].At
 	for _, tr := range m.Transitions[step+1 : recovery] {
-		if column := e.Columns.Mails.PublishedAt; tr.New[column] != tr.Before[column] {
+		if column := columns.PublishedAt; tr.New[column] != tr.Before[column] {
 			by = min(by, tr.At)
 		}
 	}

@@ -19,15 +19,15 @@ type timelineEntry struct {
 // Timeline returns one line per piece of evidence about an email, in order of time. Times are
 // milliseconds since its first operation, or since the start of the run.
 func (e *Evidence) Timeline(key string) []string {
-	m := e.Mails[key]
+	m := e.Mails.ByKey[key]
 	if m == nil {
 		return nil
 	}
 	var lines []timelineEntry
-	lines = append(lines, e.opLines(m)...)
-	lines = append(lines, e.transitionLines(m)...)
-	lines = append(lines, e.attemptLines(m)...)
-	lines = append(lines, e.faultLines(m, lines)...)
+	lines = append(lines, opLines(m)...)
+	lines = append(lines, transitionLines(e.Columns.Mails, m)...)
+	lines = append(lines, attemptLines(m)...)
+	lines = append(lines, faultLines(e.faults, e.processes, m, lines)...)
 	slices.SortStableFunc(lines, func(a, b timelineEntry) int {
 		switch {
 		case a.at < b.at:
@@ -38,7 +38,7 @@ func (e *Evidence) Timeline(key string) []string {
 		return 0
 	})
 	lines = shorten(lines)
-	zero := e.Start
+	zero := e.clock.start
 	if len(m.Ops) > 0 {
 		zero = m.Ops[0].Call
 	}
@@ -46,7 +46,7 @@ func (e *Evidence) Timeline(key string) []string {
 	for _, l := range lines {
 		out = append(out, fmt.Sprintf("%10.1f ms  %s", float64(l.at-zero)/1e6, l.text))
 	}
-	for _, text := range e.endLines(m) {
+	for _, text := range endLines(e.Final, m) {
 		out = append(out, "       end     "+text)
 	}
 	return out
@@ -75,7 +75,7 @@ func shorten(lines []timelineEntry) []timelineEntry {
 	return out
 }
 
-func (e *Evidence) opLines(m *Mail) []timelineEntry {
+func opLines(m *Mail) []timelineEntry {
 	var lines []timelineEntry
 	for _, o := range m.Ops {
 		what := o.Name + " of booking " + o.Booking
@@ -99,8 +99,7 @@ func (e *Evidence) opLines(m *Mail) []timelineEntry {
 	return lines
 }
 
-func (e *Evidence) transitionLines(m *Mail) []timelineEntry {
-	c := e.Columns.Mails
+func transitionLines(columns MailColumns, m *Mail) []timelineEntry {
 	var lines []timelineEntry
 	for i := range m.Transitions {
 		tr := &m.Transitions[i]
@@ -115,12 +114,12 @@ func (e *Evidence) transitionLines(m *Mail) []timelineEntry {
 		default:
 			text = fmt.Sprintf("row         %s → %s", tr.From, tr.To)
 		}
-		for _, col := range []string{c.Attempts, c.Token} {
+		for _, col := range []string{columns.Attempts, columns.Token} {
 			if v := tr.New[col]; v != "" && v != tr.Before[col] && tr.From != "" {
 				text += fmt.Sprintf(", %s %s", col, v)
 			}
 		}
-		if due, err := parsePGTime(tr.New[c.NextAttemptAt]); err == nil && tr.To == stFailed {
+		if due, err := parsePGTime(tr.New[columns.NextAttemptAt]); err == nil && tr.To == stFailed {
 			text += fmt.Sprintf(", next attempt due %.1f ms later", float64(due.Sub(tr.CommitAt))/1e6)
 		}
 		lines = append(lines, timelineEntry{at: tr.At, text: fmt.Sprintf("%s (commit %d)", text, tr.Order)})
@@ -147,7 +146,7 @@ func changedColumns(tr *Transition) string {
 	return strings.Join(changed, ", ") + " changed"
 }
 
-func (e *Evidence) attemptLines(m *Mail) []timelineEntry {
+func attemptLines(m *Mail) []timelineEntry {
 	var lines []timelineEntry
 	for _, a := range m.Attempts {
 		text := fmt.Sprintf("server      attempt %d from %s for %s, session %d", a.ID, a.Client, a.Recipient, a.Session)
@@ -196,7 +195,7 @@ func outcomeOf(a *evidence.Attempt) string {
 
 // faultLines are the faults and process events that lie within the email's life
 // and may have touched it.
-func (e *Evidence) faultLines(m *Mail, life []timelineEntry) []timelineEntry {
+func faultLines(faults faultLog, processes *processLog, m *Mail, life []timelineEntry) []timelineEntry {
 	if len(life) == 0 {
 		return nil
 	}
@@ -205,8 +204,8 @@ func (e *Evidence) faultLines(m *Mail, life []timelineEntry) []timelineEntry {
 		from, to = min(from, l.at), max(to, l.at)
 	}
 	var lines []timelineEntry
-	for i := range e.Faults {
-		f := &e.Faults[i]
+	for i := range faults {
+		f := &faults[i]
 		affected := slices.Contains(f.Keys, m.Key)
 		if f.Outcome != evidence.Installed || !affected && (len(f.Keys) > 0 || f.Start > to || f.End < from) {
 			continue
@@ -217,12 +216,12 @@ func (e *Evidence) faultLines(m *Mail, life []timelineEntry) []timelineEntry {
 	}
 	mine := map[string]bool{}
 	for _, a := range m.Attempts {
-		if name := e.process(a.Client); name != "" {
+		if name := processes.ofClient(a.Client); name != "" {
 			mine[name] = true
 		}
 	}
-	for i := range e.Processes {
-		p := &e.Processes[i]
+	for i := range processes.events {
+		p := &processes.events[i]
 		if p.At < from || p.At > to || len(mine) > 0 && !mine[p.Name] {
 			continue
 		}
@@ -232,7 +231,7 @@ func (e *Evidence) faultLines(m *Mail, life []timelineEntry) []timelineEntry {
 	return lines
 }
 
-func (e *Evidence) endLines(m *Mail) []string {
+func endLines(final *evidence.Final, m *Mail) []string {
 	var lines []string
 	for _, r := range m.Rows {
 		text := fmt.Sprintf("row         %s, %d attempts, token %d, %d unresolved", r.State, r.Attempts, r.Token, r.Unresolved)
@@ -258,8 +257,8 @@ func (e *Evidence) endLines(m *Mail) []string {
 		lines = append(lines, fmt.Sprintf("alert       %s ×%d", kind, alerts[kind]))
 	}
 	lines = append(lines, fmt.Sprintf("customer    %d copies", len(m.storedAll())))
-	if e.Final != nil && e.Final.Pending[m.Key] != "" {
-		lines = append(lines, "waiting     "+e.Final.Pending[m.Key])
+	if final != nil && final.Pending[m.Key] != "" {
+		lines = append(lines, "waiting     "+final.Pending[m.Key])
 	}
 	return lines
 }

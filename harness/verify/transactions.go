@@ -17,9 +17,9 @@ var transactionsAreKept = Check{
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if !slices.ContainsFunc(m.Ops, isSQL) {
-				return
+				continue
 			}
 			checkRollbacks(m, r)
 			for i, o := range m.Ops {
@@ -27,7 +27,7 @@ var transactionsAreKept = Check{
 					checkSQLAnswer(m, i, r)
 				}
 			}
-		})
+		}
 	},
 }
 
@@ -38,16 +38,16 @@ var commitIsPrompt = Check{
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
-			w, ok := e.ticketTime(m)
-			if !ok || !isSQL(m.request()) || e.touched(m, w.until) {
-				return
+		for _, m := range e.Mails.All {
+			w, ok := e.delays.ticketTime(m)
+			if !ok || !isSQL(m.request()) || e.delays.touched(m, w.until) {
+				continue
 			}
 			r.Looked(1)
 			if w.lasted > ticketBound {
 				r.Missed(w.until-w.lasted.Nanoseconds(), w.until, m.Key, "claimed %s after it was committed and due, and no fault can have delayed it", w.lasted.Round(time.Millisecond))
 			}
-		})
+		}
 	},
 }
 

@@ -8,7 +8,7 @@ import (
 
 // legal is the state table: status before → statuses that may follow. ""
 // stands for no row. Transitions out of a final state are terminal-is-final's. The log reader has two more: see
-// [Evidence.isEarlyAbsence].
+// [rowLog.isEarlyAbsence].
 var legal = map[string][]string{
 	"": {stPending, stCancelled, stExpired},
 	// A waiting email becomes DEAD without an attempt if its channel has no sender.
@@ -23,18 +23,18 @@ var legalTransitions = Check{
 	Statement: "Every committed transition of a row is in the state table.",
 	needs:     needsWAL,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for i := range m.Transitions {
 				tr := &m.Transitions[i]
 				if tr.From == tr.To || tr.Op == "DELETE" {
 					continue
 				}
 				r.Looked(1)
-				if tr.From == stSending && tr.To == stPending && isRefusedAfterCommit(e, m) {
+				if tr.From == stSending && tr.To == stPending && isRefusedAfterCommit(e.config, m) {
 					continue // content-and-recipient reports it
 				}
-				if e.isEarlyAbsence(tr) {
-					if why := e.whyNotAbsent(m, tr); why != "" {
+				if e.rows.isEarlyAbsence(tr) {
+					if why := whyNotAbsent(e.Columns.Mails, m, tr); why != "" {
 						r.Breach(m.Key, "%s → %s needs a proof that the email is absent, but %s (commit %d)", tr.From, tr.To, why, tr.Order)
 					}
 					continue
@@ -43,7 +43,7 @@ var legalTransitions = Check{
 					r.Breach(m.Key, "%s → %s is no transition of the state table (commit %d)", orNone(tr.From), tr.To, tr.Order)
 				}
 			}
-		})
+		}
 	},
 }
 
@@ -52,15 +52,15 @@ var terminalIsFinal = Check{
 	Statement: "SENT, CANCELLED and EXPIRED are final. A row leaves DEAD only by a cancellation or a replay. A replay never undoes a cancellation. No unfinished row is deleted.",
 	needs:     needsWAL,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			for i := range m.Transitions {
-				checkFinal(e, m, &m.Transitions[i], r)
+				checkFinal(e.Columns.Mails, m, &m.Transitions[i], r)
 			}
-		})
+		}
 	},
 }
 
-func checkFinal(e *Evidence, m *Mail, tr *Transition, r *Report) {
+func checkFinal(columns MailColumns, m *Mail, tr *Transition, r *Report) {
 	r.Looked(1)
 	if tr.Op == "DELETE" {
 		switch tr.From {
@@ -76,7 +76,7 @@ func checkFinal(e *Evidence, m *Mail, tr *Transition, r *Report) {
 	case stSent, stCancelled, stExpired:
 		r.Breach(m.Key, "%s is final, and the row went on to %s (commit %d)", tr.From, tr.To, tr.Order)
 	case stDead:
-		if tr.To == stPending && isTrue(tr.Before[e.Columns.Mails.CancelAsked]) {
+		if tr.To == stPending && isTrue(tr.Before[columns.CancelAsked]) {
 			r.Breach(m.Key, "a replay of an email whose cancellation was asked for (commit %d)", tr.Order)
 		} else if tr.To != stPending && tr.To != stCancelled {
 			r.Breach(m.Key, "DEAD → %s, only a replay or a cancellation leaves DEAD (commit %d)", tr.To, tr.Order)
@@ -89,13 +89,12 @@ const dotWindow = 3 * time.Second
 
 // whyNotAbsent says why the log reader must not have made that transition, or returns "". The mail server's ledger
 // decides whether the proof was true.
-func (e *Evidence) whyNotAbsent(m *Mail, tr *Transition) string {
+func whyNotAbsent(columns MailColumns, m *Mail, tr *Transition) string {
 	for _, a := range m.Attempts {
 		if a.Stored && a.From < tr.At-sameInstant {
 			return fmt.Sprintf("the mail server stored attempt %d", a.ID)
 		}
 	}
-	columns := e.Columns.Mails
 	if tr.New[columns.Limit] != tr.Before[columns.Limit] {
 		return "it changed the limit of attempts"
 	}

@@ -1,31 +1,32 @@
 package verify
 
-import "mailproof/harness/evidence"
+import (
+	"maps"
+	"slices"
+
+	"mailproof/harness/evidence"
+)
 
 // Each step of a scenario is recorded as a fault. One that did not finish makes the run invalid: see [assurance].
-// This file says what such a step explains: what it may have done, what it has not done, and what it has not
-// repaired. Everything else still fails.
+// Such a step explains what it may have done ([cutShort]), what it has not done ([awaitingReplay]), and what it has
+// not repaired, which this file finds. Everything else still fails.
 
 // forgottenSend is the excuse of a fault that destroys data, and then recovers from that as an operator would.
 const forgottenSend evidence.Excuse = "forgotten-send"
 
-// LeftBroken reports that a step of the scenario ended before it had restarted a process or recovered lost data.
-// Work that still waits at the end then proves nothing about the system.
-func (e *Evidence) LeftBroken() bool {
-	return e.installed(func(f *evidence.Fault) bool {
-		return cutShort(f) && (f.MayExcuse(forgottenSend) || e.leftProcessDown(f))
+// isLeftBroken reports that a step of the scenario ended before it had restarted a process or recovered lost data.
+// stillDown are the processes that the harness has left stopped.
+func isLeftBroken(faults faultLog, stillDown []string) bool {
+	return faults.installed(func(f *evidence.Fault) bool {
+		return cutShort(f) && (f.MayExcuse(forgottenSend) || slices.ContainsFunc(stillDown, f.ActsOn))
 	}) != nil
 }
 
-// leftProcessDown reports that the harness stopped a process of the fault, and did not start it again.
-func (e *Evidence) leftProcessDown(f *evidence.Fault) bool {
-	if e.Final == nil {
-		return false
-	}
-	bound := e.bound()
+// leftDown returns the processes that the harness had stopped by a time, and not started again.
+func leftDown(events []evidence.Process, by int64) []string {
 	down := map[string]bool{}
-	for _, p := range e.Processes {
-		if p.At > bound || !f.ActsOn(p.Name) {
+	for _, p := range events {
+		if p.At > by {
 			continue
 		}
 		switch p.Event {
@@ -35,5 +36,5 @@ func (e *Evidence) leftProcessDown(f *evidence.Fault) bool {
 			delete(down, p.Name)
 		}
 	}
-	return len(down) > 0
+	return slices.Collect(maps.Keys(down))
 }

@@ -11,15 +11,15 @@ var unknownJustified = Check{
 	Statement: "An email is UNKNOWN only if the outcome of an attempt could not be known or recorded, and the policy allows no other attempt.",
 	IfEmpty:   EmptyPasses,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
-			if e.Meta.Params[evidence.ParamPostfixLog] != "" { // the reader would hide a needless UNKNOWN
-				for _, then := range e.whenUnknown(m) {
+		for _, m := range e.Mails.All {
+			if e.config.Params[evidence.ParamPostfixLog] != "" { // the reader would hide a needless UNKNOWN
+				for _, then := range whenUnknown(e.Columns.Mails, m) {
 					checkUnknown(e, then, r)
 				}
 			} else if m.State() == unknown {
 				checkUnknown(e, m, r)
 			}
-		})
+		}
 	},
 }
 
@@ -27,22 +27,22 @@ const needlessUnknown = "UNKNOWN, and nothing kept the system from knowing and r
 
 func checkUnknown(e *Evidence, m *Mail, r *Report) {
 	r.Looked(1)
-	if !e.outcomeUnknown(m) {
+	if !outcomeUnknown(e, m) {
 		if n := len(m.Attempts); n > 0 {
-			r.Slowed(e.unrecorded(m, m.Attempts[n-1], e.Start), m.Key, "%s%s", needlessUnknown, e.stoppedDuring(m, m.Attempts[n-1]))
+			r.Slowed(e.excuses.unrecorded(m, m.Attempts[n-1], e.clock.start), m.Key, "%s%s", needlessUnknown, e.excuses.stoppedDuring(m, m.Attempts[n-1]))
 		} else {
-			r.Slowed(e.overruns(m), m.Key, needlessUnknown)
+			r.Slowed(e.rows.overruns(m), m.Key, needlessUnknown)
 		}
 		return
 	}
-	if policy := e.policy(m); policy != "at-most-once" && !e.usedUp(m) && !m.MayBeCancelled() && !m.failedPermanently() && !m.expiredWhenUnknown() {
-		r.Slowed(e.overruns(m), m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.limit(m), policy)
+	if policy := e.config.policy(m); policy != "at-most-once" && !usedUp(e.rows, m) && !m.MayBeCancelled() && !hasFailedPermanently(m) && !expiredWhenUnknown(m) {
+		r.Slowed(e.rows.overruns(m), m.Key, "UNKNOWN after %d of %d attempts: policy %s sends again", m.Rows[0].Attempts, e.rows.attemptLimit(m), policy)
 	}
 }
 
 // whenUnknown returns the email as it was at each of its transitions to UNKNOWN. Its history begins when it was last
 // revived, because what was resolved by then justifies nothing.
-func (e *Evidence) whenUnknown(m *Mail) (all []*Mail) {
+func whenUnknown(columns MailColumns, m *Mail) (all []*Mail) {
 	first := 0
 	for i := range m.Transitions {
 		tr := &m.Transitions[i]
@@ -52,12 +52,12 @@ func (e *Evidence) whenUnknown(m *Mail) (all []*Mail) {
 		if tr.To != stUnknown || tr.From == stUnknown {
 			continue
 		}
-		attempts, _ := number(tr.New, e.Columns.Mails.Attempts)
+		attempts, _ := number(tr.New, columns.Attempts)
 		then := *m
 		then.Rows = []*evidence.MailState{{Key: m.Key, State: unknown, Attempts: int(attempts)}}
 		then.Transitions = m.Transitions[first : i+1]
 		then.Attempts = nil
-		for _, c := range e.claims(m) {
+		for _, c := range m.claims() {
 			if c.Order >= m.Transitions[first].Order && c.Order <= tr.Order {
 				then.Attempts = append(then.Attempts, c.attempts...)
 			}
@@ -67,13 +67,13 @@ func (e *Evidence) whenUnknown(m *Mail) (all []*Mail) {
 	return all
 }
 
-// failedPermanently reports a permanent failure, after which no policy sends again. The email is
+// hasFailedPermanently reports a permanent failure, after which no policy sends again. The email is
 // then UNKNOWN, not DEAD, if an earlier attempt is unresolved.
-func (m *Mail) failedPermanently() bool { return slices.ContainsFunc(m.Attempts, failedPermanently) }
+func hasFailedPermanently(m *Mail) bool { return slices.ContainsFunc(m.Attempts, failedPermanently) }
 
 // expiredWhenUnknown reports an email that became UNKNOWN after the expiry that was asked for. No
 // policy sends it again.
-func (m *Mail) expiredWhenUnknown() bool {
+func expiredWhenUnknown(m *Mail) bool {
 	return !m.ExpiresAt.IsZero() && slices.ContainsFunc(m.Transitions, func(tr Transition) bool {
 		return tr.To == stUnknown && tr.From != stUnknown && !tr.CommitAt.Before(m.ExpiresAt)
 	})
@@ -81,38 +81,38 @@ func (m *Mail) expiredWhenUnknown() bool {
 
 // outcomeUnknown looks for an unresolved attempt in the ledger, or for a claim that lost its
 // owner to a fault. The next worker cannot know how far that owner got.
-func (e *Evidence) outcomeUnknown(m *Mail) bool {
+func outcomeUnknown(e *Evidence, m *Mail) bool {
 	for _, a := range m.Attempts {
 		// A server that disconnects inside an email may do it when the sender has written all of it.
-		if e.unresolved(m, a, e.End) != "" || (a.Stage == "body" && !answered(a) && madeToFail(a)) {
+		if e.excuses.unresolved(m, a, e.clock.end) != "" || (a.Stage == "body" && !answered(a) && madeToFail(a)) {
 			return true
 		}
 	}
-	for _, c := range e.claims(m) {
-		lost, at := e.ownerLost(c)
-		inTime := func(a *evidence.Attempt) bool { return answered(a) && e.recordedBy(a) < at }
-		if lost && !slices.ContainsFunc(c.attempts, inTime) || e.outlivedOwner(c) {
+	for _, c := range m.claims() {
+		lost, at := ownerLost(e, c)
+		inTime := func(a *evidence.Attempt) bool { return answered(a) && e.excuses.recordedBy(a) < at }
+		if lost && !slices.ContainsFunc(c.attempts, inTime) || outlivedOwner(e.faults, e.processes, c) {
 			return true
 		}
 	}
-	return len(m.Transitions) == 0 && len(m.Attempts) < m.Rows[0].Attempts && e.workerAffected(e.Start, e.End)
+	return len(m.Transitions) == 0 && len(m.Attempts) < m.Rows[0].Attempts && e.delays.workerAffected(e.clock.start, e.clock.end)
 }
 
 // ownerLost reports when the process that owned a claim was killed or paused, or cut
 // off from the database until the lease was over.
-func (e *Evidence) ownerLost(c claim) (lost bool, at int64) {
-	leaseOver := c.At + e.Meta.Lease.Nanoseconds()
+func ownerLost(e *Evidence, c claim) (lost bool, at int64) {
+	leaseOver := c.At + e.config.Lease.Nanoseconds()
 	end := min(c.end, leaseOver) + sameInstant
-	for _, name := range e.owners(c) {
-		l := e.lives[name]
+	for _, name := range e.processes.owners(c) {
+		l := e.processes.lives[name]
 		if len(c.attempts) > 0 {
 			l = l.withoutCleanExits()
 		}
-		if at, ok := l.interruptedAt(e.requested(c)-sameInstant, end); ok {
+		if at, ok := l.interruptedAt(e.rows.requested(c)-sameInstant, end); ok {
 			return true, at
 		}
 	}
-	if f := e.excusing(evidence.FailedWrite, func(f *evidence.Fault) bool { return f.Start <= end && f.End >= leaseOver-sameInstant }); f != nil {
+	if f := e.faults.excusing(evidence.FailedWrite, func(f *evidence.Fault) bool { return f.Start <= end && f.End >= leaseOver-sameInstant }); f != nil {
 		return true, f.Start
 	}
 	return false, 0
@@ -120,13 +120,13 @@ func (e *Evidence) ownerLost(c claim) (lost bool, at int64) {
 
 // outlivedOwner reports a claim that waited for the database while its process was killed. It
 // was committed afterwards, and led to no attempt.
-func (e *Evidence) outlivedOwner(c claim) bool {
-	f := e.excusing(evidence.LateWrite, overlaps(c.At-askedBefore, c.At))
-	return f != nil && len(c.attempts) == 0 && slices.ContainsFunc(e.senders, func(name string) bool {
-		return slices.ContainsFunc(e.lives[name].deaths, func(at int64) bool { return at >= f.Start-sameInstant && at <= c.At })
+func outlivedOwner(faults faultLog, processes *processLog, c claim) bool {
+	f := faults.excusing(evidence.LateWrite, overlaps(c.At-askedBefore, c.At))
+	return f != nil && len(c.attempts) == 0 && slices.ContainsFunc(processes.senders, func(name string) bool {
+		return slices.ContainsFunc(processes.lives[name].deaths, func(at int64) bool { return at >= f.Start-sameInstant && at <= c.At })
 	})
 }
 
-func (e *Evidence) usedUp(m *Mail) bool {
-	return m.Rows[0].Attempts >= e.limit(m)
+func usedUp(rows *rowLog, m *Mail) bool {
+	return m.Rows[0].Attempts >= rows.attemptLimit(m)
 }

@@ -18,12 +18,12 @@ var untouchedOnTime = Check{
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		for i := range e.Faults {
-			f := &e.Faults[i]
+		for i := range e.faults {
+			f := &e.faults[i]
 			if f.Outcome != evidence.Installed || f.Delays == nil {
 				continue
 			}
-			byKind := e.untouchedDuring(f)
+			byKind := untouchedDuring(e.Mails, e.delays, f)
 			for _, kind := range slices.Sorted(maps.Keys(byKind)) {
 				waits := byKind[kind]
 				r.Looked(len(waits))
@@ -33,29 +33,29 @@ var untouchedOnTime = Check{
 				}
 				w := slices.MaxFunc(late, func(a, b wait) int { return cmp.Compare(a.lasted, b.lasted) })
 				r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "during %s, %d of the %d %s that no fault touched took longer than %s; this one %s%s",
-					f.Name, len(late), len(waits), kind, ticketBound, w.lasted.Round(time.Millisecond), e.slowestHop(late, ticketBound))
+					f.Name, len(late), len(waits), kind, ticketBound, w.lasted.Round(time.Millisecond), slowestHop(e.Mails, e.events, late, ticketBound))
 			}
 		}
 	},
 }
 
 // untouchedDuring returns the waits of the messages that became due during f, by their kind.
-func (e *Evidence) untouchedDuring(f *evidence.Fault) map[string][]wait {
+func untouchedDuring(mails *MailIndex, delays *delayCauses, f *evidence.Fault) map[string][]wait {
 	byKind := map[string][]wait{}
-	e.mails(func(m *Mail) {
+	for _, m := range mails.All {
 		if m.Campaign != "" {
-			return
+			continue
 		}
-		w, ok := e.ticketTime(m)
+		w, ok := delays.ticketTime(m)
 		due := w.until - w.lasted.Nanoseconds()
-		if ok && due >= f.Start && due <= f.End && !e.touched(m, w.until) {
-			byKind[m.kind()] = append(byKind[m.kind()], w)
+		if ok && due >= f.Start && due <= f.End && !delays.touched(m, w.until) {
+			byKind[kindOf(m)] = append(byKind[kindOf(m)], w)
 		}
-	})
+	}
 	return byKind
 }
 
-func (m *Mail) kind() string {
+func kindOf(m *Mail) string {
 	kind := "emails"
 	if m.SMS() {
 		kind = "SMS"

@@ -26,12 +26,12 @@ var urgentGoesFirst = Check{
 	IfEmpty:   EmptyPasses,
 	Run: func(e *Evidence, r *Report) {
 		met := map[evidence.Way][]overtaking{}
-		e.mails(func(m *Mail) {
-			if o, ok := e.overtaking(m); ok {
+		for _, m := range e.Mails.All {
+			if o, ok := overtakingOf(e, m); ok {
 				r.Looked(1)
 				met[m.terms.Way] = append(met[m.terms.Way], o)
 			}
-		})
+		}
 		for _, way := range []evidence.Way{evidence.ByHTTP, evidence.ByKafka, evidence.BySQL} {
 			if all := met[way]; len(all) >= leastUrgent && !slices.ContainsFunc(all, overtaking.passed) {
 				r.Slowed(between(all[0].until-int64(all[0].lasted), all[0].until), all[0].key, "none of the %d urgent emails by %s that met a backlog overtook it: this one waited %s, and %d of the %d that waited before it were claimed first",
@@ -49,25 +49,25 @@ type overtaking struct {
 
 func (o overtaking) passed() bool { return 3*o.first <= 2*o.backlog || o.lasted < leastBehind }
 
-func (e *Evidence) overtaking(m *Mail) (o overtaking, ok bool) {
+func overtakingOf(e *Evidence, m *Mail) (o overtaking, ok bool) {
 	claim := m.firstClaim()
 	if !m.terms.Urgent || m.SMS() || !m.SendAfter.IsZero() || claim == nil {
 		return o, false
 	}
 	made := m.Transitions[0]
 	o.wait = wait{m.Key, time.Duration(claim.At - made.At), claim.At}
-	e.mails(func(other *Mail) {
+	for _, other := range e.Mails.All {
 		theirs := other.firstClaim()
 		if theirs == nil || other.terms.Urgent || other.SMS() || other.Campaign != "" || !other.SendAfter.IsZero() ||
 			other.Transitions[0].Order > made.Order || theirs.Order < made.Order {
-			return
+			continue
 		}
 		if o.backlog++; theirs.Order < claim.Order {
 			o.first++
 		}
-	})
-	paused := e.afterOutage(m, made.At-lanePause, claim.At) || slices.ContainsFunc(e.Attempts, func(a evidence.Attempt) bool {
+	}
+	paused := e.faults.afterOutage(m, made.At-lanePause, claim.At) || slices.ContainsFunc(e.Attempts, func(a evidence.Attempt) bool {
 		return !isSMS(&a) && a.To > made.At-lanePause && a.From < claim.At && (aboutSender(&a) || refused(&a) && a.Recipient == "")
 	})
-	return o, o.backlog >= leastBacklog && !paused && !e.brokenBetween(m, made.At, claim.At, serverDatabase, serverBroker)
+	return o, o.backlog >= leastBacklog && !paused && !e.delays.brokenBetween(m, made.At, claim.At, serverDatabase, serverBroker)
 }

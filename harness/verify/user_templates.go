@@ -21,19 +21,19 @@ func valuesOf(o *evidence.Op) string {
 }
 
 // ownersOfWords returns a message's key for each word of its values. A word of the templates is nobody's.
-func (e *Evidence) ownersOfWords() map[string]string {
+func ownersOfWords(config *systemConfig, mails *MailIndex) map[string]string {
 	owners := map[string]string{}
-	if len(e.Meta.UserTemplates.Names) == 0 {
+	if len(config.UserTemplates.Names) == 0 {
 		return owners
 	}
-	e.mails(func(m *Mail) {
+	for _, m := range mails.All {
 		if o := m.request(); o != nil {
 			for _, word := range evidence.Words(valuesOf(o)) {
 				owners[word] = m.Key
 			}
 		}
-	})
-	for _, word := range e.Meta.UserTemplates.Words {
+	}
+	for _, word := range config.UserTemplates.Words {
 		delete(owners, word)
 	}
 	return owners
@@ -73,12 +73,12 @@ func checkFiles(m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
 // templateRefusal says how the system turned down a request for the user's template, or is empty if it did not. The harness
 // cannot know whether the data fit that template, so this makes a run invalid, and is no failure of the system.
 // A request that the system has also accepted gets no such excuse.
-func (e *Evidence) templateRefusal(m *Mail) string {
+func templateRefusal(config *systemConfig, m *Mail) string {
 	request := m.request()
-	if request == nil || !e.hasUserTemplate(request) {
+	if request == nil || !config.hasUserTemplate(request) {
 		return ""
 	}
-	if isRefusedAfterCommit(e, m) {
+	if isRefusedAfterCommit(config, m) {
 		return "refused after its commit: " + m.Rows[0].LastError
 	}
 	wasAccepted := len(m.Attempts) > 0 || slices.ContainsFunc(m.Ops, isAcceptedOverHTTP)
@@ -96,9 +96,9 @@ func (e *Evidence) templateRefusal(m *Mail) string {
 
 // isRefusedAfterCommit reports a request in SQL for the user's template that became DEAD without an attempt. monolithd
 // checks such a request only when it claims it, and gives each claim back until then.
-func isRefusedAfterCommit(e *Evidence, m *Mail) bool {
+func isRefusedAfterCommit(config *systemConfig, m *Mail) bool {
 	request := m.request()
-	return request != nil && isSQL(request) && e.hasUserTemplate(request) && m.State() == dead && m.Rows[0].Attempts == 0 && len(m.Attempts) == 0
+	return request != nil && isSQL(request) && config.hasUserTemplate(request) && m.State() == dead && m.Rows[0].Attempts == 0 && len(m.Attempts) == 0
 }
 
 func isAcceptedOverHTTP(o *evidence.Op) bool {

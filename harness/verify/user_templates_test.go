@@ -146,8 +146,8 @@ func TestOnlyARunOfNotificationsAloneGoesWithoutTheChecksOfBookings(t *testing.T
 	t.Parallel()
 	planned := map[string]string{evidence.ParamOnlyNotifications: "true"}
 	chosen := func(params map[string]string, ops ...evidence.Op) (names []string) {
-		e := &Evidence{History: &evidence.History{Meta: &evidence.Meta{Params: params}, Ops: ops}}
-		for _, c := range e.withSubject([]Check{outboxAtomicity, reportedStatusIsTrue, keyDiscipline}) {
+		config := newSystemConfig(&evidence.Meta{Params: params}, nil)
+		for _, c := range withSubject(config, ops, []Check{outboxAtomicity, reportedStatusIsTrue, keyDiscipline}) {
 			names = append(names, c.Name)
 		}
 		return names

@@ -1,9 +1,12 @@
-// Package verify evaluates a history. Each invariant is a named checker with
-// golden good and bad histories; nothing here asks the running system.
+// Package verify evaluates a history: see [Evaluate]. Nothing here asks the running system.
+//
+// Each invariant is a [Check] in a file of its name, with the helpers that only it uses. A check reads the parts of
+// the [Evidence] that it needs, and writes to a [Report]. The parts never use a check.
 //
 // [Checks] lists the checks. To add one, copy a file such as one_row_per_key.go, and
 // add the check to [Checks]. Add a history that fails it to golden_test.go. A run
 // uses the check if its scenario names it: see EveryEmail in harness/runner/scenario.go.
+// The checks of single scenarios are in package scenariocheck.
 //
 // Package verify reads package evidence, and uses the fakes' types and decoders. It must not import system/.
 package verify

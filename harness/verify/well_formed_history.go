@@ -19,7 +19,7 @@ var wellFormedHistory = Check{
 
 func checkWellFormed(e *Evidence, r *Report) {
 	harness := func(key, format string, args ...any) { r.Find(HarnessError, key, format, args...) }
-	r.Looked(len(e.Ops) + len(e.Attempts) + len(e.Changes) + len(e.Faults))
+	r.Looked(len(e.Ops) + len(e.Attempts) + len(e.Changes) + len(e.faults))
 	for _, p := range e.Problems {
 		harness("", "%v", p)
 	}
@@ -37,9 +37,9 @@ func checkWellFormed(e *Evidence, r *Report) {
 	if jump := e.ClockJump(); jump.Abs() > clockTolerance {
 		harness("", "the machine's wall clock jumped by %s during the run: commits cannot be ordered against other events", jump.Round(time.Millisecond))
 	}
-	checkParams(e.Meta.Params, harness)
-	checkClients(e, harness)
-	checkWhole(e, harness)
+	checkParams(e.config.Params, harness)
+	checkClients(e.Ops, harness)
+	checkWhole(e.Attempts, e.Changes, e.Final, harness)
 	checkLogEnds(e, harness)
 }
 
@@ -65,10 +65,10 @@ func checkParams(params map[string]string, harness harnessFinding) {
 
 // checkClients looks for a client with two operations open at once. The
 // recorder refuses that; a history made elsewhere may hold it.
-func checkClients(e *Evidence, harness harnessFinding) {
+func checkClients(ops []evidence.Op, harness harnessFinding) {
 	open := map[string]*evidence.Op{}
-	for i := range e.Ops {
-		o := &e.Ops[i]
+	for i := range ops {
+		o := &ops[i]
 		if o.Client == "" {
 			continue
 		}
@@ -81,32 +81,32 @@ func checkClients(e *Evidence, harness harnessFinding) {
 
 // checkWhole finds missing records, which could hide a duplicate. Attempts and changes are
 // numbered from 1 without gaps, and each collector reports its total.
-func checkWhole(e *Evidence, harness harnessFinding) {
-	ids := make([]int64, len(e.Attempts))
-	for i := range e.Attempts {
-		ids[i] = e.Attempts[i].ID
+func checkWhole(attempts []evidence.Attempt, changes []evidence.Change, final *evidence.Final, harness harnessFinding) {
+	ids := make([]int64, len(attempts))
+	for i := range attempts {
+		ids[i] = attempts[i].ID
 	}
 	if hole := firstHole(ids); hole != 0 {
 		harness("", "the ledger holds %d attempts, and none (or more than one) of number %d", len(ids), hole)
 	}
 	orders := map[string][]int64{}
-	for i := range e.Changes {
-		db := e.Changes[i].Database
-		orders[db] = append(orders[db], e.Changes[i].Order)
+	for i := range changes {
+		db := changes[i].Database
+		orders[db] = append(orders[db], changes[i].Order)
 	}
 	for _, db := range slices.Sorted(maps.Keys(orders)) {
 		if hole := firstHole(orders[db]); hole != 0 {
 			harness("", "the log of %s holds %d changes, and none (or more than one) of order %d", db, len(orders[db]), hole)
 		}
 	}
-	for _, what := range slices.Sorted(maps.Keys(e.Final.Counted)) {
+	for _, what := range slices.Sorted(maps.Keys(final.Counted)) {
 		have := int64(len(ids))
 		if db, ok := strings.CutPrefix(what, evidence.CountedChanges); ok {
 			have = int64(len(orders[db]))
 		} else if what != evidence.CountedAttempts {
 			continue // a newer harness counted it
 		}
-		if n := e.Final.Counted[what]; n != have {
+		if n := final.Counted[what]; n != have {
 			harness("", "%d %s were collected, and the history holds %d", n, what, have)
 		}
 	}
@@ -127,29 +127,29 @@ func firstHole(numbers []int64) int64 {
 // checkLogEnds compares the last status in the log with the final row. A difference means that
 // the log is incomplete.
 func checkLogEnds(e *Evidence, harness harnessFinding) {
-	if !e.hasWAL() {
+	if !hasWAL(e.Columns.Mails, e.Changes) {
 		return
 	}
-	e.mails(func(m *Mail) {
-		if e.inFlight(m) {
-			return
+	for _, m := range e.Mails.All {
+		if e.Ending.inFlight(m) {
+			continue
 		}
 		if len(m.Rows) == 0 && len(m.Transitions) > 0 && m.Transitions[len(m.Transitions)-1].Op != "DELETE" {
 			// No other check would notice that the row of a delivered email was not read.
 			harness(m.Key, "the log leaves a row at %q, and none was read at the end", m.Transitions[len(m.Transitions)-1].To)
-			return
+			continue
 		}
-		if len(m.Rows) != 1 || m.rowsMade() > 1 || e.waiting(m) {
-			return // one-row-per-key and quiesced evaluate those
+		if len(m.Rows) != 1 || m.rowsMade() > 1 || e.Ending.waiting(m) {
+			continue // one-row-per-key and quiesced evaluate those
 		}
 		i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.Op != "DELETE" })
 		if i < 0 {
 			harness(m.Key, "the row is %s and the log holds no change of it", m.State())
-			return
+			continue
 		}
 		last := m.Transitions[len(m.Transitions)-1]
 		if !strings.EqualFold(last.To, m.State()) {
 			harness(m.Key, "the row is %s, the log ends at %q", m.State(), last.To)
 		}
-	})
+	}
 }

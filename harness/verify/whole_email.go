@@ -18,7 +18,7 @@ import (
 
 // checkWholeEmail compares an attempt with the email that was asked for. Of an email that was not
 // kept, only its sender and subject are known.
-func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
+func checkWholeEmail(clock runClock, config *systemConfig, m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
 	if a.DotAt == 0 {
 		return
 	}
@@ -28,7 +28,7 @@ func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt,
 		return
 	}
 	signed := signature.FindString(decodedHeader(a, "List-Unsubscribe"))
-	usersWording := e.hasUserTemplate(o)
+	usersWording := config.hasUserTemplate(o)
 	for _, p := range pairs(o.Email, a) {
 		if usersWording && p.ofTemplate {
 			continue
@@ -44,7 +44,7 @@ func (e *Evidence) checkWholeEmail(m *Mail, o *evidence.Op, a *evidence.Attempt,
 		}
 	}
 	if a.Headers != nil {
-		e.checkDate(m, a, r)
+		checkDate(clock, m, a, r)
 	}
 }
 
@@ -131,10 +131,10 @@ func difference(got, want string) string {
 // dateTolerance covers a header without fractions of a second, and a clock that is corrected.
 const dateTolerance = time.Minute
 
-func (e *Evidence) checkDate(m *Mail, a *evidence.Attempt, r *Report) {
+func checkDate(clock runClock, m *Mail, a *evidence.Attempt, r *Report) {
 	text := strings.Join(a.Headers["Date"], "\n")
 	date, err := mail.ParseDate(text)
-	if at := e.Monotonic(date); err != nil || at < m.Ops[0].Call-int64(dateTolerance) || at > a.To+int64(dateTolerance) {
+	if at := clock.monotonic(date); err != nil || at < m.Ops[0].Call-int64(dateTolerance) || at > a.To+int64(dateTolerance) {
 		r.Breach(m.Key, "the date of attempt %d is %q, and should lie between the request and the attempt", a.ID, text)
 	}
 }

@@ -7,18 +7,18 @@ import (
 )
 
 // withoutBookings reports a run of notifications alone: it planned no customer, and no fault has added one.
-func (e *Evidence) withoutBookings() bool {
+func withoutBookings(config *systemConfig, ops []evidence.Op) bool {
 	books := func(o evidence.Op) bool { return o.Name == "confirm" }
-	return e.Meta.Params[evidence.ParamOnlyNotifications] != "" && !slices.ContainsFunc(e.Ops, books)
+	return config.Params[evidence.ParamOnlyNotifications] != "" && !slices.ContainsFunc(ops, books)
 }
 
 // withSubject leaves out the checks for which a run without bookings has nothing to evaluate.
-func (e *Evidence) withSubject(chosen []Check) []Check {
-	if !e.withoutBookings() {
+func withSubject(config *systemConfig, ops []evidence.Op, chosen []Check) []Check {
+	if !withoutBookings(config, ops) {
 		return chosen
 	}
 	idle := []string{outboxAtomicity.Name, relayComplete.Name, repeatsExplained.Name, answersAreKept.Name}
-	if !slices.ContainsFunc(e.Ops, func(o evidence.Op) bool { return o.Answer != "" }) {
+	if !slices.ContainsFunc(ops, func(o evidence.Op) bool { return o.Answer != "" }) {
 		idle = append(idle, reportedStatusIsTrue.Name)
 	}
 	return slices.DeleteFunc(slices.Clone(chosen), func(c Check) bool { return slices.Contains(idle, c.Name) })

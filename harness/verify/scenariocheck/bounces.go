@@ -22,19 +22,19 @@ var bouncesCheck = verify.Check{
 // checkBounces compares what the booking service reports with what the mail API did. An email that was
 // reopened has no reported status. The SMS provider does not repeat a report, so a fault names those that were accepted.
 func checkBounces(e *verify.Evidence, r *verify.Report) {
-	for _, key := range e.Keys {
-		reported, asked := e.Final.Reported[key]
-		if sentAgain := e.Mails[key+":resend:1"] != nil; !asked || sentAgain { // reported-status-is-true checks the latter
+	for _, m := range e.Mails.All {
+		reported, asked := e.Final.Reported[m.Key]
+		if sentAgain := e.Mails.ByKey[m.Key+":resend:1"] != nil; !asked || sentAgain { // reported-status-is-true checks the latter
 			continue
 		}
 		r.Looked(1)
-		attempts := e.Mails[key].Attempts
+		attempts := m.Attempts
 		i := slices.IndexFunc(attempts, func(a *evidence.Attempt) bool { return a.Stored && faults.Returned(a.Fault) })
 		switch {
 		case i < 0 && reported == Bounced:
-			r.Breach(key, "the booking service reports that it bounced, and it did not")
-		case i >= 0 && reported != Bounced && (!e.Mails[key].SMS() || len(attempts) == 1 && isNamedByFault(e, key)):
-			r.Missed(attempts[i].To, e.End, "", "%s bounced, and at the end the booking service reports %q", key, reported)
+			r.Breach(m.Key, "the booking service reports that it bounced, and it did not")
+		case i >= 0 && reported != Bounced && (!m.SMS() || len(attempts) == 1 && isNamedByFault(e, m.Key)):
+			r.Missed(attempts[i].To, e.End, "", "%s bounced, and at the end the booking service reports %q", m.Key, reported)
 		}
 	}
 }

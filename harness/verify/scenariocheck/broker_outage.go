@@ -52,8 +52,7 @@ func backlogOf(e *verify.Evidence, outage evidence.Fault) backlog {
 	if at := resumedAt(ticketDeliveries(e), outage); at != 0 {
 		b.resumed = min(at, outage.End)
 	}
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		at := deliveredAt(m)
 		if at < b.resumed || !askedBy(m, b.resumed) {
 			continue
@@ -74,7 +73,7 @@ func backlogOf(e *verify.Evidence, outage evidence.Fault) backlog {
 
 // ticketDeliveries are the times at which tickets were first stored, in order.
 func ticketDeliveries(e *verify.Evidence) (times []int64) {
-	for _, m := range e.Mails {
+	for _, m := range e.Mails.All {
 		if m.Campaign == "" && m.Delivered() {
 			times = append(times, deliveredAt(m))
 		}
@@ -131,8 +130,7 @@ func checkPiledUp(e *verify.Evidence, r *verify.Report) {
 	r.Looked(b.all + len(b.marketing))
 	var throttled [2]int // of tickets, of marketing
 	accepted := 0
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		for _, a := range m.Attempts {
 			switch {
 			case a.Stored:
@@ -217,7 +215,7 @@ func checkExpiredNotSent(e *verify.Evidence, r *verify.Report) {
 	}
 	laid := 0
 	for _, key := range asked.Campaign.Keys {
-		switch m := e.Mails[key]; {
+		switch m := e.Mails.ByKey[key]; {
 		case m.Delivered():
 			// A slow harness sees the broker's return late.
 			r.Slowed(evidence.Span{From: asked.Call, To: b.resumed}, key, "it was delivered, and it had expired before the broker was available again")

@@ -22,16 +22,16 @@ var everyReaderCheck = verify.Check{
 
 func checkEveryReader(e *verify.Evidence, r *verify.Report) {
 	mails := 0
-	for _, key := range e.Keys {
-		mails += btoi(e.Mails[key].Campaign != "")
+	for _, m := range e.Mails.All {
+		mails += btoi(m.Campaign != "")
 	}
 	r.Looked(mails)
 	if mails != CampaignReaders {
 		r.Find(verify.Invalid, "", "%d recipients were asked for, not %d", mails, CampaignReaders)
 	}
 	ends := map[string]int{}
-	for _, key := range e.Keys {
-		if m := e.Mails[key]; m.Campaign != "" {
+	for _, m := range e.Mails.All {
+		if m.Campaign != "" {
 			ends[m.State()]++
 			checkReader(e, r, m)
 		}
@@ -53,7 +53,7 @@ func checkReader(e *verify.Evidence, r *verify.Report, m *verify.Mail) {
 	gone := strings.HasPrefix(strings.ToLower(recipientOf(m)), "gone")
 	switch state := m.State(); {
 	case gone && state == "sent", !gone && state == "dead":
-		r.Slowed(e.Lifetime(m.Key), m.Key, "its recipient is %s, and its state is %s", recipientOf(m), state)
+		r.Slowed(e.Mails.Lifetime(m.Key), m.Key, "its recipient is %s, and its state is %s", recipientOf(m), state)
 	case state != "sent" && state != "dead" && state != "unknown":
 		behindOrSlowed(e, r, verify.IsUnfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
 	}

@@ -24,8 +24,7 @@ var cancellationsComeFirstCheck = verify.Check{
 func checkCancellationsComeFirst(e *verify.Evidence, r *verify.Report) {
 	for _, f := range injectedFaults(e.History) {
 		lastTicket := f.End
-		for _, key := range e.Keys {
-			m := e.Mails[key]
+		for _, m := range e.Mails.All {
 			i := slices.IndexFunc(m.Ops, func(o *evidence.Op) bool { return o.Name == "cancel" && o.Outcome == evidence.OpOK })
 			if i >= 0 {
 				checkIsNotOvertaken(r, f, m, m.Ops[i].Return)

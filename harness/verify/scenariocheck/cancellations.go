@@ -15,7 +15,7 @@ var cancellationsOvertakeCheck = verify.Check{
 
 func checkCancellationsOvertake(e *verify.Evidence, r *verify.Report) {
 	overtaken := 0
-	for _, m := range e.Mails {
+	for _, m := range e.Mails.All {
 		overtaken += btoi(m.Overtaken() && m.Confirmed())
 	}
 	r.Looked(overtaken)

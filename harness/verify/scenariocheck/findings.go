@@ -9,13 +9,13 @@ func behindOrSlowed(e *verify.Evidence, r *verify.Report, isBehind bool, key, te
 		r.Behind(key, "%s", text)
 		return
 	}
-	r.Slowed(e.Lifetime(key), key, "%s", text)
+	r.Slowed(e.Mails.Lifetime(key), key, "%s", text)
 }
 
 // wrongCopies reports an email that has too few copies, or too many. nothing-lost fails for one that is gone.
 func wrongCopies(e *verify.Evidence, r *verify.Report, key string, tooFew bool, text string) {
 	if tooFew {
-		r.Slowed(e.Lifetime(key), key, "%s", text)
+		r.Slowed(e.Mails.Lifetime(key), key, "%s", text)
 		return
 	}
 	r.Slowed(e.Resent(key), key, "%s", text)

@@ -118,7 +118,7 @@ func checkTicketLatency(e *verify.Evidence, r *verify.Report) {
 		case m.of.sent.N() < m.least:
 			r.Find(verify.Invalid, "", "%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least)
 		case p95 == loadgen.Never:
-			r.Slowed(e.Lifetime(""), "", "%s", text)
+			r.Slowed(e.Mails.Lifetime(""), "", "%s", text)
 		case p95 >= TicketP95Limit:
 			r.Missed(m.of.lateFrom, m.of.lateTo, "", "%s", text)
 		}
@@ -184,7 +184,7 @@ func checkMarketingRate(e *verify.Evidence, r *verify.Report) {
 	states, late := map[string]int{}, 0
 	beside := 0
 	for _, key := range asked.Campaign.Keys {
-		m := e.Mails[key]
+		m := e.Mails.ByKey[key]
 		states[m.State()]++
 		for _, a := range m.Attempts {
 			if a.Stored && a.DotAt > stopped.Return {
@@ -224,7 +224,7 @@ func checkPace(r *verify.Report, from, to int64, sent int) {
 
 // lastSettledAt is when the last campaign email was settled, 0 if none was after from.
 func lastSettledAt(e *verify.Evidence, from int64) (at int64) {
-	for _, m := range e.Mails {
+	for _, m := range e.Mails.All {
 		if m.Campaign == "" {
 			continue
 		}
@@ -260,8 +260,7 @@ func FloodOps(h *evidence.History) (asked, stopped *evidence.Op) {
 // first claim at any moment of [from, to], by the log of their rows.
 func LeastWaiting(e *verify.Evidence, from, to int64) int {
 	waiting := 0
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		if m.Campaign == "" || len(m.Transitions) == 0 {
 			continue
 		}

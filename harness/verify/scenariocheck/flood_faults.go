@@ -44,7 +44,7 @@ func untouchedTickets(e *verify.Evidence, r *verify.Report) ticketLatencies {
 	outages := killOutages(e)
 	return latencyOf(e, r, func(s loadgen.Sample) bool {
 		until := s.Intended + int64(min(s.Since(s.Sent), TicketP95Limit))
-		return !slices.ContainsFunc(e.Mails[s.Key].Attempts, disturbed) &&
+		return !slices.ContainsFunc(e.Mails.ByKey[s.Key].Attempts, disturbed) &&
 			!slices.ContainsFunc(outages, func(o evidence.Span) bool { return o.From <= until && o.To >= s.Intended })
 	})
 }
@@ -79,7 +79,7 @@ var faultsMeetFloodCheck = verify.Check{
 
 func checkFaultsMeetFlood(e *verify.Evidence, r *verify.Report) {
 	outages, hit, overtaken := killOutages(e), 0, 0
-	for _, m := range e.Mails {
+	for _, m := range e.Mails.All {
 		if m.Campaign == "" {
 			r.Looked(1)
 			hit += btoi(slices.ContainsFunc(outages, func(o evidence.Span) bool { return killedWhileSent(m, o.From) }))
@@ -133,14 +133,13 @@ func checkTicketsGoFirst(e *verify.Evidence, r *verify.Report) {
 	if stopped == nil {
 		return
 	}
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		if m.Campaign != "" {
 			continue
 		}
 		r.Looked(1)
 		if state := stateAt(m, stopped.Call); slices.Contains([]string{"PENDING", "SENDING", "FAILED"}, state) && stopped.Call-m.Transitions[0].At >= int64(TicketsLeft) {
-			r.Missed(m.Transitions[0].At, stopped.Call, key, "it was still %s when the campaign was stopped, %s after its row was made",
+			r.Missed(m.Transitions[0].At, stopped.Call, m.Key, "it was still %s when the campaign was stopped, %s after its row was made",
 				state, time.Duration(stopped.Call-m.Transitions[0].At).Round(time.Second))
 		}
 	}

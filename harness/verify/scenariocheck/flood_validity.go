@@ -31,7 +31,7 @@ func checkFloodIsWhole(e *verify.Evidence, r *verify.Report) {
 		}
 	}
 	var accepted, waiting int
-	for _, m := range e.Mails {
+	for _, m := range e.Mails.All {
 		upload := verify.FirstAcknowledged(m)
 		if m.Campaign == "" || upload == nil {
 			continue
@@ -75,7 +75,7 @@ func checkFaultsHitTickets(e *verify.Evidence, r *verify.Report) {
 
 // hitTicket reports whether a key of the fault's witness is a ticket's, and the mail server's ledger shows the hit.
 func hitTicket(e *verify.Evidence, f evidence.Fault, key string) bool {
-	m := e.Mails[key]
+	m := e.Mails.ByKey[key]
 	if m == nil || m.Campaign != "" {
 		return false
 	}

@@ -33,8 +33,7 @@ var peerTakesOverCheck = verify.Check{
 func checkPeerTakesOver(e *verify.Evidence, r *verify.Report) {
 	for _, f := range injectedFaults(e.History) {
 		var longest time.Duration
-		for _, key := range e.Keys {
-			m := e.Mails[key]
+		for _, m := range e.Mails.All {
 			switch request := verify.FirstAcknowledged(m); {
 			case request == nil:
 			case request.Name == evidence.OpNotify:

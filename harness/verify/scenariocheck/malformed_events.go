@@ -29,7 +29,7 @@ func checkMalformedEvents(e *verify.Evidence, r *verify.Report) {
 	}
 	for place, n := range seen {
 		if n > 1 {
-			r.Slowed(e.Lifetime(""), "", "the record at %s was alerted %d times", place, n)
+			r.Slowed(e.Mails.Lifetime(""), "", "the record at %s was alerted %d times", place, n)
 		}
 	}
 	if deadLetters := len(e.Final.DLQ); deadLetters != messages {

@@ -25,7 +25,7 @@ func checkTakenRowGetsNoDot(e *verify.Evidence, r *verify.Report) {
 			continue
 		}
 		for _, key := range f.Keys {
-			m := e.Mails[key]
+			m := e.Mails.ByKey[key]
 			isTaken := func(tr verify.Transition) bool { return tr.From == "SENDING" && tr.To == "PENDING" }
 			if m == nil || !slices.ContainsFunc(m.Transitions, isTaken) {
 				r.Find(verify.Invalid, key, "it was sent again, but the log reader has not taken its row from a running lease")

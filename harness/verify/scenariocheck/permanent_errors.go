@@ -33,8 +33,7 @@ func checkPermanentErrors(e *verify.Evidence, r *verify.Report) {
 	r.Measure("emails with a permanent error", float64(refused), "", "")
 	r.Measure(AttemptsPermanent, float64(claims)/float64(max(refused, 1)), "", "by the claims of their rows")
 	var waits []float64
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		f, ok := responses.For(recipientOf(m))
 		if !ok || !f.Permanent() || !m.Confirmed() {
 			continue
@@ -65,8 +64,7 @@ func checkTemporaryErrors(e *verify.Evidence, r *verify.Report) {
 // returns how many emails the server refused, and how often they were claimed.
 func checkResponses(e *verify.Evidence, r *verify.Report, permanent bool) (refused, claims int) {
 	seen := map[string]bool{}
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		f, ok := responses.For(recipientOf(m))
 		if !ok || f.Permanent() != permanent {
 			continue
@@ -162,8 +160,7 @@ func checkRetryQueues(e *verify.Evidence, r *verify.Report) {
 		}
 	}
 	due := 0
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		for i := range m.Transitions {
 			tr := &m.Transitions[i]
 			due += btoi(tr.To == "FAILED" && tr.From == "SENDING" && !tr.Recalled)
@@ -174,6 +171,6 @@ func checkRetryQueues(e *verify.Evidence, r *verify.Report) {
 	case published == 0 || due == 0:
 		r.Find(verify.Invalid, "", "the system counted no message through its retry queues")
 	case published > slack*float64(due):
-		r.Slowed(e.Lifetime(""), "", "%.0f messages went through the retry queues for %d refusals that ask for one", published, due)
+		r.Slowed(e.Mails.Lifetime(""), "", "%.0f messages went through the retry queues for %d refusals that ask for one", published, due)
 	}
 }

@@ -23,8 +23,7 @@ var exactlyOnceCheck = verify.Check{
 
 func checkExactlyOnce(e *verify.Evidence, r *verify.Report) {
 	figures := postfixLogFigures(r)
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		if !m.Confirmed() || m.MayBeCancelled() {
 			continue
 		}
@@ -34,9 +33,9 @@ func checkExactlyOnce(e *verify.Evidence, r *verify.Report) {
 		case 1:
 			figures.ExactlyOnce++
 		case 0:
-			behindOrSlowed(e, r, verify.IsUnfinished(m.State()) || m.State() == "unknown", key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
+			behindOrSlowed(e, r, verify.IsUnfinished(m.State()) || m.State() == "unknown", m.Key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
 		default:
-			r.Slowed(e.Resent(key), key, "it arrived %d times", copies)
+			r.Slowed(e.Resent(m.Key), m.Key, "it arrived %d times", copies)
 		}
 	}
 }
@@ -50,8 +49,7 @@ var nothingStaysUnknownCheck = verify.Check{
 func checkNothingStaysUnknown(e *verify.Evidence, r *verify.Report) {
 	figures := postfixLogFigures(r)
 	unknownSentAgain := 0
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		if m.SMS() {
 			continue
 		}
@@ -61,7 +59,7 @@ func checkNothingStaysUnknown(e *verify.Evidence, r *verify.Report) {
 		figures.SentAgain += btoi(slices.ContainsFunc(m.Transitions, isProvenAbsent))
 		if m.State() == "unknown" {
 			figures.Unknown++
-			r.Behind(key, "it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), ReaderOutputFile)
+			r.Behind(m.Key, "it is still UNKNOWN, and arrived %d times; see %s", len(m.Copies()), ReaderOutputFile)
 		}
 	}
 	r.Measure("UNKNOWN emails found in the log", float64(figures.Found), "", "")

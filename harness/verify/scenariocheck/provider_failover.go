@@ -28,7 +28,7 @@ func checkFailsOverAndReturns(e *verify.Evidence, r *verify.Report) {
 		for _, outage := range f.Refused {
 			byBackup, afterwards := 0, 0
 			for _, a := range e.Attempts {
-				if m := e.Mails[a.Key]; a.Stored && m != nil && m.Confirmed() {
+				if m := e.Mails.ByKey[a.Key]; a.Stored && m != nil && m.Confirmed() {
 					byBackup += btoi(a.Backup && a.From > outage.From && a.From < outage.To)
 					afterwards += btoi(!a.Backup && m.Ops[0].Call > outage.To)
 				}

@@ -57,23 +57,23 @@ func checkLimitCostsNothing(e *verify.Evidence, r *verify.Report) {
 	}
 	r.Looked(limit.Count)
 	var charged, dead []string
-	for _, key := range e.Keys {
-		rows := e.Mails[key].Transitions
+	for _, m := range e.Mails.All {
+		rows := m.Transitions
 		if slices.ContainsFunc(rows, func(tr verify.Transition) bool { return tr.To == "DEAD" }) {
-			dead = append(dead, key)
+			dead = append(dead, m.Key)
 		}
 		if slices.ContainsFunc(rows, func(tr verify.Transition) bool {
 			n, _ := strconv.Atoi(tr.New[e.Columns.Mails.Attempts])
 			return tr.To == "FAILED" && n > 0
 		}) {
-			charged = append(charged, key)
+			charged = append(charged, m.Key)
 		}
 	}
 	if len(charged) > 0 {
-		r.Slowed(e.Lifetime(""), charged[0], "a refusal by %s cost an attempt of %d emails; this is the first", limit.Name, len(charged))
+		r.Slowed(e.Mails.Lifetime(""), charged[0], "a refusal by %s cost an attempt of %d emails; this is the first", limit.Name, len(charged))
 	}
 	if len(dead) > 0 {
-		r.Slowed(e.Lifetime(""), dead[0], "%d emails became DEAD under %s; this is the first", len(dead), limit.Name)
+		r.Slowed(e.Mails.Lifetime(""), dead[0], "%d emails became DEAD under %s; this is the first", len(dead), limit.Name)
 	}
 	tickets, marketing := storedIn(e, limit.Start, limit.End)
 	r.Measure("requests that the limit refused", 100*float64(limit.Count)/float64(limit.Count+len(tickets)+len(marketing)), "%",
@@ -115,7 +115,7 @@ func checkTicketsUnderLimit(e *verify.Evidence, r *verify.Report) {
 	case l.accepted.N() < FloodSamples:
 		r.Find(verify.Invalid, "", "%d tickets under the limit: too few for a p95, the minimum is %d", l.accepted.N(), FloodSamples)
 	case p95 == loadgen.Never:
-		r.Slowed(e.Lifetime(""), "", "%s", text)
+		r.Slowed(e.Mails.Lifetime(""), "", "%s", text)
 	case p95 >= TicketP95Limit:
 		r.Missed(l.lateFrom, l.lateTo, "", "%s", text)
 	}
@@ -169,7 +169,7 @@ func checkQuotaReturns(e *verify.Evidence, r *verify.Report) {
 	}
 	r.Looked(limit.Count)
 	if n := len(e.Final.Alerts); n != 1 {
-		r.Slowed(e.Lifetime(""), "", "the quota was used up once, and there are %d alerts", n)
+		r.Slowed(e.Mails.Lifetime(""), "", "the quota was used up once, and there are %d alerts", n)
 	}
 	tickets, marketing := storedIn(e, limit.End, math.MaxInt64)
 	for _, lane := range []struct {
@@ -220,7 +220,7 @@ func checkUrgentUnderLimit(e *verify.Evidence, r *verify.Report) {
 		r.Looked(1)
 		stored := slices.IndexFunc(e.Attempts, func(a evidence.Attempt) bool { return a.Stored && a.Key == o.Key })
 		if stored < 0 {
-			r.Slowed(e.Lifetime(""), o.Key, "the urgent email never arrived")
+			r.Slowed(e.Mails.Lifetime(""), o.Key, "the urgent email never arrived")
 			continue
 		}
 		arrived := e.Attempts[stored].DotAt
@@ -231,6 +231,6 @@ func checkUrgentUnderLimit(e *verify.Evidence, r *verify.Report) {
 	}
 	r.Measure("longest wait of an urgent email", longest.Seconds(), "s", "")
 	if e.Final != nil && slices.ContainsFunc(e.Final.Alerts, func(a evidence.Alert) bool { return a.Kind == "mail-server-unavailable" }) {
-		r.Slowed(e.Lifetime(""), "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
+		r.Slowed(e.Mails.Lifetime(""), "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
 	}
 }

@@ -14,17 +14,17 @@ var recoveryAsPromisedCheck = verify.Check{
 }
 
 func checkRecoveryAsPromised(e *verify.Evidence, r *verify.Report) {
-	for _, key := range e.Keys {
-		if m := e.Mails[key]; m.Confirmed() && len(e.Faults) == 1 && e.Faults[0].Witness != "" { // else the run is invalid
+	for _, m := range e.Mails.All {
+		if m.Confirmed() && len(e.Faults) == 1 && e.Faults[0].Witness != "" { // else the run is invalid
 			r.Looked(1)
 			copies, minCopies := len(m.Copies()), btoi(!m.MayBeCancelled())
-			maxCopies := minCopies + btoi(slices.Contains(e.Faults[0].Keys, key))
+			maxCopies := minCopies + btoi(slices.Contains(e.Faults[0].Keys, m.Key))
 			if copies < minCopies || copies > maxCopies {
 				text := fmt.Sprintf("the recipient has %d copies, and the manual promises %d to %d", copies, minCopies, maxCopies)
 				if copies < minCopies {
-					r.Behind(key, "%s", text)
+					r.Behind(m.Key, "%s", text)
 				} else {
-					r.Slowed(e.Resent(key), key, "%s", text)
+					r.Slowed(e.Resent(m.Key), m.Key, "%s", text)
 				}
 			}
 		}

@@ -10,13 +10,12 @@ import (
 // It leaves out emails that were cancelled and not delivered.
 func samplesOf(e *verify.Evidence) []loadgen.Sample {
 	var samples []loadgen.Sample
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		asked := verify.FirstAcknowledged(m)
 		if asked == nil || m.MayBeCancelled() && !m.Delivered() {
 			continue
 		}
-		s := loadgen.Sample{Kind: "ticket", Key: key, Intended: asked.Intended, Accepted: acceptedAt(m), Sent: sentAt(m)}
+		s := loadgen.Sample{Kind: "ticket", Key: m.Key, Intended: asked.Intended, Accepted: acceptedAt(m), Sent: sentAt(m)}
 		if m.Campaign != "" {
 			s.Kind = "campaign"
 		} else if m.SMS() {

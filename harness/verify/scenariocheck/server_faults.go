@@ -78,7 +78,7 @@ func checkRecovery(e *verify.Evidence, r *verify.Report) {
 
 // undeliveredSince counts the emails that were confirmed after a time, if none of them was delivered.
 func undeliveredSince(e *verify.Evidence, from int64) (n int) {
-	for _, m := range e.Mails {
+	for _, m := range e.Mails.All {
 		if len(m.Ops) == 0 || m.Ops[0].Call <= from || !m.Confirmed() || m.MayBeCancelled() {
 			continue
 		}
@@ -113,7 +113,7 @@ func checkReadiness(e *verify.Evidence, r *verify.Report) {
 	}
 	r.Looked(looked)
 	for process, p := range last {
-		if p.Event == "unready" && !e.LeftBroken() {
+		if p.Event == "unready" && !e.Ending.LeftBroken {
 			r.Missed(p.At, e.End, "", "%s was not ready at the end: %s", process, p.Detail)
 		}
 	}

@@ -34,7 +34,7 @@ func checkShutdown(e *verify.Evidence, r *verify.Report) {
 	}
 	for key, n := range attempts {
 		if n != 1 {
-			r.Slowed(e.Lifetime(key), key, "it was being sent when its process got SIGTERM, and %d attempts were made", n)
+			r.Slowed(e.Mails.Lifetime(key), key, "it was being sent when its process got SIGTERM, and %d attempts were made", n)
 		}
 	}
 }

@@ -33,8 +33,7 @@ var smsTakePartCheck = verify.Check{
 
 func checkSMSTakePart(e *verify.Evidence, r *verify.Report) {
 	var asked, delivered, duplicates, dead, attempts, killed int
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		if !m.SMS() || !m.Confirmed() {
 			continue
 		}

@@ -23,7 +23,7 @@ var exactAttemptsCheck = verify.Check{
 
 func checkExactAttempts(e *verify.Evidence, r *verify.Report) {
 	attempts := map[string]int{}
-	for key, m := range e.Mails {
+	for key, m := range e.Mails.ByKey {
 		attempts[key] = len(m.Attempts)
 	}
 	confirmed := map[string]bool{}
@@ -39,7 +39,7 @@ func checkExactAttempts(e *verify.Evidence, r *verify.Report) {
 	for _, key := range slices.Sorted(maps.Keys(confirmed)) {
 		if n := attempts[key]; n != e.Meta.MaxAttempts {
 			text := fmt.Sprintf("the server saw %d attempts, %d are configured", n, e.Meta.MaxAttempts)
-			if n < e.Meta.MaxAttempts && outlastedFaults(e, e.Mails[key]) {
+			if n < e.Meta.MaxAttempts && outlastedFaults(e, e.Mails.ByKey[key]) {
 				r.Find(verify.Invalid, key, "%s", text)
 			} else {
 				behindOrSlowed(e, r, n < e.Meta.MaxAttempts, key, text)
@@ -84,6 +84,6 @@ func checkDeliveries(e *verify.Evidence, r *verify.Report) {
 	r.Measure("deliveries per email", all/mails, "", "by the broker, first ones and those after each delay")
 	r.Measure("redeliveries per email", again/mails, "", "of one message, marked as such by the broker")
 	if all > attempts*slack {
-		r.Slowed(e.Lifetime(""), "", "the broker delivered %.0f messages for %.0f attempts", all, attempts)
+		r.Slowed(e.Mails.Lifetime(""), "", "the broker delivered %.0f messages for %.0f attempts", all, attempts)
 	}
 }

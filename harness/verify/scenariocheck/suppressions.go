@@ -27,21 +27,20 @@ func checkOnlyBadAddressesSuppressed(e *verify.Evidence, r *verify.Report) {
 			bad[a.Recipient] = true
 		}
 	}
-	for _, key := range e.Keys {
-		m := e.Mails[key]
+	for _, m := range e.Mails.All {
 		if m.Campaign != CampaignAfterBounces {
 			continue
 		}
 		r.Looked(1)
 		switch to := m.Ops[0].Recipient; {
 		case bad[to] && len(m.Attempts) > 0:
-			r.Breach(key, "%s", "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
+			r.Breach(m.Key, "%s", "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
 		case !bad[to] && len(m.Attempts) == 0:
 			text := "the campaign left out " + to + ", which had no hard bounce and no complaint"
 			if m.Confirmed() {
-				r.Behind(key, "%s", text)
+				r.Behind(m.Key, "%s", text)
 			} else {
-				r.Find(verify.Invalid, key, "%s", text) // the campaign was never acknowledged
+				r.Find(verify.Invalid, m.Key, "%s", text) // the campaign was never acknowledged
 			}
 		}
 	}

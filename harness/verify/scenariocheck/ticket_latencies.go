@@ -72,7 +72,7 @@ func attemptsUnder(e *verify.Evidence, fault string, counts func(evidence.Attemp
 
 // isDelayed reports that one of the run's faults that delay only some emails delays this one.
 func isDelayed(e *verify.Evidence, key string) bool {
-	return slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return f.Delays != nil && e.Mails[key].DelayedBy(&f) })
+	return slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return f.Delays != nil && e.Mails.ByKey[key].DelayedBy(&f) })
 }
 
 func recipientOf(m *verify.Mail) string {

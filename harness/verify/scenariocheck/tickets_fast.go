@@ -37,7 +37,7 @@ func checkAllTicketsFast(e *verify.Evidence, r *verify.Report) {
 	var lateTo int64
 	lateFrom := int64(math.MaxInt64)
 	for _, s := range samplesOf(e) {
-		m := e.Mails[s.Key]
+		m := e.Mails.ByKey[s.Key]
 		if s.Kind != "ticket" || m.MayBeCancelled() || BookedForReader(e.History, s.Intended) {
 			continue
 		}
