@@ -33,12 +33,12 @@ func checkBounces(e *verify.Evidence, r *verify.Report) {
 		switch {
 		case i < 0 && reported == Bounced:
 			r.Breach(m.Key, "the booking service reports that it bounced, and it did not")
-		case i >= 0 && reported != Bounced && (!m.SMS() || len(attempts) == 1 && isNamedByFault(e, m.Key)):
+		case i >= 0 && reported != Bounced && (!m.SMS() || len(attempts) == 1 && isNamedByFault(e.Faults, m.Key)):
 			r.Missed(attempts[i].To, e.End, "", "%s bounced, and at the end the booking service reports %q", m.Key, reported)
 		}
 	}
 }
 
-func isNamedByFault(e *verify.Evidence, key string) bool {
-	return slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return slices.Contains(f.Keys, key) })
+func isNamedByFault(faults []evidence.Fault, key string) bool {
+	return slices.ContainsFunc(faults, func(f evidence.Fault) bool { return slices.Contains(f.Keys, key) })
 }

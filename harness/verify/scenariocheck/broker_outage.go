@@ -41,18 +41,18 @@ func backlogAfterOutage(e *verify.Evidence) (b backlog, ok bool) {
 	if i < 0 {
 		return b, false
 	}
-	return backlogOf(e, e.Faults[i]), true
+	return backlogOf(e.Mails, e.Faults[i]), true
 }
 
 // backlogOf returns what waited when RabbitMQ was available again. That is at the fault's end, or seconds
 // earlier if tickets already arrived again. Marketing shows nothing, because a worker needs no broker for
 // the chunks that it has.
-func backlogOf(e *verify.Evidence, outage evidence.Fault) backlog {
+func backlogOf(mails *verify.MailIndex, outage evidence.Fault) backlog {
 	b := backlog{resumed: outage.End}
-	if at := resumedAt(ticketDeliveries(e), outage); at != 0 {
+	if at := resumedAt(ticketDeliveries(mails), outage); at != 0 {
 		b.resumed = min(at, outage.End)
 	}
-	for _, m := range e.Mails.All {
+	for _, m := range mails.All {
 		at := deliveredAt(m)
 		if at < b.resumed || !askedBy(m, b.resumed) {
 			continue
@@ -72,8 +72,8 @@ func backlogOf(e *verify.Evidence, outage evidence.Fault) backlog {
 }
 
 // ticketDeliveries are the times at which tickets were first stored, in order.
-func ticketDeliveries(e *verify.Evidence) (times []int64) {
-	for _, m := range e.Mails.All {
+func ticketDeliveries(mails *verify.MailIndex) (times []int64) {
+	for _, m := range mails.All {
 		if m.Campaign == "" && m.Delivered() {
 			times = append(times, deliveredAt(m))
 		}
@@ -220,7 +220,7 @@ func checkExpiredNotSent(e *verify.Evidence, r *verify.Report) {
 			// A slow harness sees the broker's return late.
 			r.Slowed(evidence.Span{From: asked.Call, To: b.resumed}, key, "it was delivered, and it had expired before the broker was available again")
 		case m.State() != "expired":
-			behindOrSlowed(e, r, verify.IsUnfinished(m.State()), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
+			behindOrSlowed(e.Mails, r, verify.IsUnfinished(m.State()), key, fmt.Sprintf("it expired before the broker was available again, and its state is %q", m.State()))
 		default:
 			laid++
 		}

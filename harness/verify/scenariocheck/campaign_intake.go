@@ -33,7 +33,7 @@ func checkEveryReader(e *verify.Evidence, r *verify.Report) {
 	for _, m := range e.Mails.All {
 		if m.Campaign != "" {
 			ends[m.State()]++
-			checkReader(e, r, m)
+			checkReader(e.Mails, r, m)
 		}
 	}
 	for _, state := range []string{"sent", "dead", "unknown"} {
@@ -41,7 +41,7 @@ func checkEveryReader(e *verify.Evidence, r *verify.Report) {
 	}
 }
 
-func checkReader(e *verify.Evidence, r *verify.Report, m *verify.Mail) {
+func checkReader(mails *verify.MailIndex, r *verify.Report, m *verify.Mail) {
 	if len(m.Rows) == 0 && !m.Confirmed() {
 		r.Find(verify.Invalid, m.Key, "it has no row, and its campaign was never acknowledged")
 		return
@@ -53,9 +53,9 @@ func checkReader(e *verify.Evidence, r *verify.Report, m *verify.Mail) {
 	gone := strings.HasPrefix(strings.ToLower(recipientOf(m)), "gone")
 	switch state := m.State(); {
 	case gone && state == "sent", !gone && state == "dead":
-		r.Slowed(e.Mails.Lifetime(m.Key), m.Key, "its recipient is %s, and its state is %s", recipientOf(m), state)
+		r.Slowed(mails.Lifetime(m.Key), m.Key, "its recipient is %s, and its state is %s", recipientOf(m), state)
 	case state != "sent" && state != "dead" && state != "unknown":
-		behindOrSlowed(e, r, verify.IsUnfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
+		behindOrSlowed(mails, r, verify.IsUnfinished(state), m.Key, fmt.Sprintf("its state is %q, and nobody stopped the campaign", state))
 	}
 }
 

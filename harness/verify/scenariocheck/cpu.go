@@ -22,19 +22,19 @@ const (
 
 // checkCPU holds the mail service to AC8's bound over the faults phase. When the
 // machine misses it without any traffic, the figure says nothing.
-func checkCPU(e *verify.Evidence, r *verify.Report, figure string) {
-	used := evidence.CPUPercent(e.Final.Usage, MailService)
-	r.Looked(measuredProcesses(e.Final.Usage, MailService))
+func checkCPU(h *evidence.History, r *verify.Report, figure string) {
+	used := evidence.CPUPercent(h.Final.Usage, MailService)
+	r.Looked(measuredProcesses(h.Final.Usage, MailService))
 	r.Measure(figure, used, "%", fmt.Sprintf("of one core; acceptance criterion AC8 allows %d %%", MaxCPU))
 	idle, ok := measurement(r.Figures, IdleCPU)
 	switch {
-	case !ok || !measuredAll(e.History, MailService):
-		r.Find(verify.Invalid, "", "%s", "the CPU time of "+MailService+" was not measured over the faults phase")
+	case !ok || !measuredAll(h, MailService):
+		r.Find(verify.Invalid, "", "the CPU time of %s was not measured over the faults phase", MailService)
 	case idle >= MaxCPU:
 		r.Find(verify.Invalid, "",
 			"%s used %.1f %% of a core when idle, so this machine cannot decide", MailService, idle)
 	case used >= MaxCPU:
-		from, to, _ := e.Phase("faults")
+		from, to, _ := h.Phase("faults")
 		r.Missed(from, to, "", "%s used %.1f %% of a core with the server down, %.1f %% when idle", MailService, used, idle)
 	}
 }
@@ -79,4 +79,4 @@ var idleWhileRefusedCheck = verify.Check{
 	Run:       checkIdleWhileRefused,
 }
 
-func checkIdleWhileRefused(e *verify.Evidence, r *verify.Report) { checkCPU(e, r, RefusedCPU) }
+func checkIdleWhileRefused(e *verify.Evidence, r *verify.Report) { checkCPU(e.History, r, RefusedCPU) }

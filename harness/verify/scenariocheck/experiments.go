@@ -27,7 +27,7 @@ func checkExperiments(e *verify.Evidence, r *verify.Report) {
 		}
 		r.Looked(1)
 		if seen != want {
-			r.Slowed(evidence.Span{From: f.Start, To: f.End}, "", "%s", f.Name+": "+f.Witness)
+			r.Slowed(evidence.Span{From: f.Start, To: f.End}, "", "%s: %s", f.Name, f.Witness)
 		}
 	}
 }

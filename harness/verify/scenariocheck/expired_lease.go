@@ -33,7 +33,7 @@ func checkExpiredLease(e *verify.Evidence, r *verify.Report) {
 			heldFrom[a.Recipient] = max(heldFrom[a.Recipient], a.From)
 		}
 	}
-	stored := attemptsUnder(e, faults.PausedName, func(a evidence.Attempt) bool { return a.Stored && a.DotAt >= heldFrom[a.Recipient] })
+	stored := attemptsUnder(e.History, faults.PausedName, func(a evidence.Attempt) bool { return a.Stored && a.DotAt >= heldFrom[a.Recipient] })
 	r.Looked(len(stored))
 	if len(stored) < Resumes {
 		r.Find(verify.Invalid, "", "%d emails of %d planned had a worker that was resumed", len(stored), Resumes)

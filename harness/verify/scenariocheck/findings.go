@@ -4,12 +4,12 @@ import "mailproof/harness/verify"
 
 // behindOrSlowed reports a wrong state or count that timeouts can cause in the email's lifetime. isBehind says that more
 // work could make it right.
-func behindOrSlowed(e *verify.Evidence, r *verify.Report, isBehind bool, key, text string) {
+func behindOrSlowed(mails *verify.MailIndex, r *verify.Report, isBehind bool, key, text string) {
 	if isBehind {
 		r.Behind(key, "%s", text)
 		return
 	}
-	r.Slowed(e.Mails.Lifetime(key), key, "%s", text)
+	r.Slowed(mails.Lifetime(key), key, "%s", text)
 }
 
 // wrongCopies reports an email that has too few copies, or too many. nothing-lost fails for one that is gone.

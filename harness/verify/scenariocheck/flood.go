@@ -113,7 +113,7 @@ func checkTicketLatency(e *verify.Evidence, r *verify.Report) {
 		measureLatency(r, "tickets "+m.when+", to SENT", m.of.sent)
 		measureLatency(r, "tickets "+m.when+", to accepted", m.of.accepted)
 		p95 := m.of.sent.Quantile(0.95)
-		text := fmt.Sprintf("the p95 of %d tickets is %s %s, and was %s alone", m.of.sent.N(), loadgen.Text(p95), m.when, loadgen.Text(alone.sent.Quantile(0.95))) + withKills(e)
+		text := fmt.Sprintf("the p95 of %d tickets is %s %s, and was %s alone", m.of.sent.N(), loadgen.Text(p95), m.when, loadgen.Text(alone.sent.Quantile(0.95))) + withKills(e.History)
 		switch {
 		case m.of.sent.N() < m.least:
 			r.Find(verify.Invalid, "", "%d tickets %s: too few for a p95, the minimum is %d", m.of.sent.N(), m.when, m.least)
@@ -200,7 +200,7 @@ func checkMarketingRate(e *verify.Evidence, r *verify.Report) {
 	r.Measure("marketing emails sent", float64(states["sent"]), "", "")
 	r.Measure("marketing emails cancelled by the stop", float64(states["cancelled"]), "", "")
 	r.Measure("marketing emails being sent at the stop", float64(late), "", "claimed before it, sent after it")
-	if at := lastSettledAt(e, stopped.Return); at > 0 {
+	if at := lastSettledAt(e.Mails, stopped.Return); at > 0 {
 		r.Measure("rate of these cancellations", float64(states["cancelled"])/(float64(at-stopped.Return)/1e9), "/s", "")
 	}
 }
@@ -223,8 +223,8 @@ func checkPace(r *verify.Report, from, to int64, sent int) {
 }
 
 // lastSettledAt is when the last campaign email was settled, 0 if none was after from.
-func lastSettledAt(e *verify.Evidence, from int64) (at int64) {
-	for _, m := range e.Mails.All {
+func lastSettledAt(mails *verify.MailIndex, from int64) (at int64) {
+	for _, m := range mails.All {
 		if m.Campaign == "" {
 			continue
 		}

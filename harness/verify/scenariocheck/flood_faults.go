@@ -24,14 +24,14 @@ const (
 )
 
 // killOutages returns the times from each kill until the process had caught up.
-func killOutages(e *verify.Evidence) (all []evidence.Span) {
-	for i, p := range e.Processes {
-		if p.Event != "killed" || p.At > e.Final.At {
+func killOutages(h *evidence.History) (all []evidence.Span) {
+	for i, p := range h.Processes {
+		if p.Event != "killed" || p.At > h.Final.At {
 			continue
 		}
-		outage := evidence.Span{From: p.At, To: e.End}
-		if at := slices.IndexFunc(e.Processes[i:], func(next evidence.Process) bool { return next.Name == p.Name && next.Event == "ready" }); at >= 0 {
-			outage.To = e.Processes[i+at].At + int64(catchUp)
+		outage := evidence.Span{From: p.At, To: h.End}
+		if at := slices.IndexFunc(h.Processes[i:], func(next evidence.Process) bool { return next.Name == p.Name && next.Event == "ready" }); at >= 0 {
+			outage.To = h.Processes[i+at].At + int64(catchUp)
 		}
 		all = append(all, outage)
 	}
@@ -41,8 +41,8 @@ func killOutages(e *verify.Evidence) (all []evidence.Span) {
 // untouchedTickets returns the latencies of the tickets that met no fault of the mail server and no killed
 // process. A kill does not excuse a ticket that was late before it.
 func untouchedTickets(e *verify.Evidence, r *verify.Report) ticketLatencies {
-	outages := killOutages(e)
-	return latencyOf(e, r, func(s loadgen.Sample) bool {
+	outages := killOutages(e.History)
+	return latencyOf(e.Mails, r, func(s loadgen.Sample) bool {
 		until := s.Intended + int64(min(s.Since(s.Sent), TicketP95Limit))
 		return !slices.ContainsFunc(e.Mails.ByKey[s.Key].Attempts, disturbed) &&
 			!slices.ContainsFunc(outages, func(o evidence.Span) bool { return o.From <= until && o.To >= s.Intended })
@@ -78,7 +78,7 @@ var faultsMeetFloodCheck = verify.Check{
 }
 
 func checkFaultsMeetFlood(e *verify.Evidence, r *verify.Report) {
-	outages, hit, overtaken := killOutages(e), 0, 0
+	outages, hit, overtaken := killOutages(e.History), 0, 0
 	for _, m := range e.Mails.All {
 		if m.Campaign == "" {
 			r.Looked(1)
@@ -107,16 +107,16 @@ var untouchedStayFastCheck = verify.Check{
 }
 
 func checkUntouchedStayFast(e *verify.Evidence, r *verify.Report) {
-	all, untouched := latencyOf(e, r, func(loadgen.Sample) bool { return true }), untouchedTickets(e, r)
+	all, untouched := latencyOf(e.Mails, r, func(loadgen.Sample) bool { return true }), untouchedTickets(e, r)
 	r.Looked(untouched.sent.N())
 	measureLatency(r, "all tickets, to accepted", all.accepted)
 	measureLatency(r, UntouchedLatency, untouched.sent)
 	assertP95(r, untouched.sent, TicketP95Limit, "that no fault touched")
 	p95 := untouched.sent.Quantile(0.95)
 	r.Figures.Headline = fmt.Sprintf("p95 of all %d tickets %s, of the %d that no fault touched %s",
-		all.accepted.N(), loadgen.Text(all.accepted.Quantile(0.95).Round(time.Millisecond)), untouched.sent.N(), loadgen.Text(p95.Round(time.Millisecond))) + withKills(e)
+		all.accepted.N(), loadgen.Text(all.accepted.Quantile(0.95).Round(time.Millisecond)), untouched.sent.N(), loadgen.Text(p95.Round(time.Millisecond))) + withKills(e.History)
 	if untouched.sent.N() >= FloodSamples && p95 >= TicketP95Limit { // nothing-lost has a ticket that never arrives
-		r.Missed(untouched.lateFrom, max(untouched.lateTo, untouched.lateFrom+int64(TicketP95Limit)), "", "the p95 of the %d tickets that no fault touched is %s%s", untouched.sent.N(), loadgen.Text(p95), withKills(e))
+		r.Missed(untouched.lateFrom, max(untouched.lateTo, untouched.lateFrom+int64(TicketP95Limit)), "", "the p95 of the %d tickets that no fault touched is %s%s", untouched.sent.N(), loadgen.Text(p95), withKills(e.History))
 	}
 }
 

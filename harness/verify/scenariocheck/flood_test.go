@@ -227,7 +227,7 @@ func TestSamplesAreTakenFromTheEvidence(t *testing.T) {
 	t.Parallel()
 	h := floodRun{idle: 80 * time.Millisecond, flooded: 120 * time.Millisecond, lost: 1, handOver: time.Second, beside: -1}.history()
 	byKey := map[string]loadgen.Sample{}
-	for _, s := range samplesOf(verify.NewEvidence(h, verify.DefaultColumns())) {
+	for _, s := range samplesOf(verify.NewEvidence(h, verify.DefaultColumns()).Mails) {
 		byKey[s.Key] = s
 	}
 	require.Len(t, byKey, 220, "a campaign email that was stopped is nobody's latency")

@@ -97,11 +97,11 @@ func checkResponse(e *verify.Evidence, r *verify.Report, m *verify.Mail, f respo
 	seen, claims := f.Attempts(e.Meta.MaxAttempts)
 	differs := func(behind bool, format string, args ...any) {
 		text := f.Name + ": " + fmt.Sprintf(format, args...)
-		if len(m.Attempts) <= seen && outlastedFaults(e, m) {
+		if len(m.Attempts) <= seen && outlastedFaults(e.History, m) {
 			r.Find(verify.Invalid, m.Key, "%s", text)
 			return
 		}
-		behindOrSlowed(e, r, behind, m.Key, text)
+		behindOrSlowed(e.Mails, r, behind, m.Key, text)
 	}
 	if n := len(m.Attempts); n != seen {
 		differs(n < seen, "the server saw %d attempts, %d are right", n, seen)

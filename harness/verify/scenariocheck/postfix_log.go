@@ -33,7 +33,7 @@ func checkExactlyOnce(e *verify.Evidence, r *verify.Report) {
 		case 1:
 			figures.ExactlyOnce++
 		case 0:
-			behindOrSlowed(e, r, verify.IsUnfinished(m.State()) || m.State() == "unknown", m.Key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
+			behindOrSlowed(e.Mails, r, verify.IsUnfinished(m.State()) || m.State() == "unknown", m.Key, fmt.Sprintf("it never arrived, and its state is %q", m.State()))
 		default:
 			r.Slowed(e.Resent(m.Key), m.Key, "it arrived %d times", copies)
 		}

@@ -38,7 +38,7 @@ func checkFailsOverAndReturns(e *verify.Evidence, r *verify.Report) {
 				r.Missed(outage.From, outage.To, "", "the backup carried no email while the primary was down")
 			}
 			if afterwards == 0 {
-				missedAfter(e, r, f, outage.To, e.End, fmt.Sprintf("the primary carried no new email within %s of its return", ReturnLimit))
+				missedAfter(e.History, r, f, outage.To, e.End, fmt.Sprintf("the primary carried no new email within %s of its return", ReturnLimit))
 			}
 		}
 	}
@@ -52,7 +52,7 @@ var failsOverInTimeCheck = verify.Check{
 
 func checkFailsOverInTime(e *verify.Evidence, r *verify.Report) {
 	for _, f := range e.Faults {
-		for _, s := range samplesOf(e) {
+		for _, s := range samplesOf(e.Mails) {
 			into, took, limit := time.Duration(s.Intended-f.Start), s.Since(s.Accepted), FailoverLimit
 			if f.Name == faults.ProviderSilentName && into < SilentLimit {
 				limit = SilentLimit

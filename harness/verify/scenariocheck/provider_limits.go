@@ -32,15 +32,15 @@ const (
 )
 
 // metLimit returns the run's limit. If nothing was refused, the run is invalid and it returns nil.
-func metLimit(e *verify.Evidence, r *verify.Report) *evidence.Fault {
-	i := slices.IndexFunc(e.Faults, func(f evidence.Fault) bool {
+func metLimit(all []evidence.Fault, r *verify.Report) *evidence.Fault {
+	i := slices.IndexFunc(all, func(f evidence.Fault) bool {
 		return f.Count > 0 && (AllowedRates[f.Name] > 0 || f.Name == faults.ProviderQuota)
 	})
 	if i < 0 {
 		r.Find(verify.Invalid, "", "the provider's limit was never met: the mail server refused nothing")
 		return nil
 	}
-	return &e.Faults[i]
+	return &all[i]
 }
 
 var limitCostsNothingCheck = verify.Check{
@@ -51,7 +51,7 @@ var limitCostsNothingCheck = verify.Check{
 
 // checkLimitCostsNothing reads the write-ahead log. The limit is the only fault, so no attempt may count as failed.
 func checkLimitCostsNothing(e *verify.Evidence, r *verify.Report) {
-	limit := metLimit(e, r)
+	limit := metLimit(e.Faults, r)
 	if limit == nil {
 		return
 	}
@@ -75,14 +75,14 @@ func checkLimitCostsNothing(e *verify.Evidence, r *verify.Report) {
 	if len(dead) > 0 {
 		r.Slowed(e.Mails.Lifetime(""), dead[0], "%d emails became DEAD under %s; this is the first", len(dead), limit.Name)
 	}
-	tickets, marketing := storedIn(e, limit.Start, limit.End)
+	tickets, marketing := storedIn(e.History, limit.Start, limit.End)
 	r.Measure("requests that the limit refused", 100*float64(limit.Count)/float64(limit.Count+len(tickets)+len(marketing)), "%",
 		fmt.Sprintf("%d refused, %d accepted", limit.Count, len(tickets)+len(marketing)))
 }
 
 // storedIn returns when the mail server stored each ticket and each marketing email of [from, to).
-func storedIn(e *verify.Evidence, from, to int64) (tickets, marketing []int64) {
-	for _, a := range e.Attempts {
+func storedIn(h *evidence.History, from, to int64) (tickets, marketing []int64) {
+	for _, a := range h.Attempts {
 		switch {
 		case !a.Stored || a.DotAt < from || a.DotAt >= to:
 		case strings.HasPrefix(a.Key, "campaign:"):
@@ -101,16 +101,16 @@ var ticketsUnderLimitCheck = verify.Check{
 }
 
 func checkTicketsUnderLimit(e *verify.Evidence, r *verify.Report) {
-	limit := metLimit(e, r)
+	limit := metLimit(e.Faults, r)
 	if limit == nil {
 		return
 	}
-	l := latencyOf(e, r, func(s loadgen.Sample) bool { return s.Intended >= limit.Start && s.Intended < limit.End })
+	l := latencyOf(e.Mails, r, func(s loadgen.Sample) bool { return s.Intended >= limit.Start && s.Intended < limit.End })
 	r.Looked(l.accepted.N())
 	measureLatency(r, "tickets under the limit", l.accepted)
 	assertP95(r, l.accepted, TicketP95Limit, "under the provider's limit")
 	p95 := l.accepted.Quantile(0.95)
-	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + withKills(e)
+	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + withKills(e.History)
 	switch {
 	case l.accepted.N() < FloodSamples:
 		r.Find(verify.Invalid, "", "%d tickets under the limit: too few for a p95, the minimum is %d", l.accepted.N(), FloodSamples)
@@ -130,7 +130,7 @@ var marketingGetsTheRestCheck = verify.Check{
 // checkMarketingGetsTheRest measures from the end of the hand-over until the campaign is stopped, or the
 // last customer has come: a lane that waits for the tickets to end has not shared the limit.
 func checkMarketingGetsTheRest(e *verify.Evidence, r *verify.Report) {
-	limit := metLimit(e, r)
+	limit := metLimit(e.Faults, r)
 	asked, stopped := FloodOps(e.History)
 	if limit == nil || asked == nil || stopped == nil {
 		return
@@ -141,7 +141,7 @@ func checkMarketingGetsTheRest(e *verify.Evidence, r *verify.Report) {
 			to = max(to, min(o.Intended, stopped.Call))
 		}
 	}
-	tickets, marketing := storedIn(e, from, to)
+	tickets, marketing := storedIn(e.History, from, to)
 	allowed := AllowedRates[limit.Name] * evidence.Seconds(to-from)
 	left := allowed - float64(len(tickets))
 	if left < allowed/3 || time.Duration(to-from) < UnderLimit/2 {
@@ -163,7 +163,7 @@ var quotaReturnsCheck = verify.Check{
 }
 
 func checkQuotaReturns(e *verify.Evidence, r *verify.Report) {
-	limit := metLimit(e, r)
+	limit := metLimit(e.Faults, r)
 	if limit == nil || e.Final == nil {
 		return
 	}
@@ -171,14 +171,14 @@ func checkQuotaReturns(e *verify.Evidence, r *verify.Report) {
 	if n := len(e.Final.Alerts); n != 1 {
 		r.Slowed(e.Mails.Lifetime(""), "", "the quota was used up once, and there are %d alerts", n)
 	}
-	tickets, marketing := storedIn(e, limit.End, math.MaxInt64)
+	tickets, marketing := storedIn(e.History, limit.End, math.MaxInt64)
 	for _, lane := range []struct {
 		name   string
 		stored []int64
 	}{{"ticket", tickets}, {"marketing email", marketing}} {
 		if len(lane.stored) == 0 {
 			text := fmt.Sprintf("no %s arrived after the quota had returned", lane.name)
-			if isStepMissing(e, faults.FloodName) {
+			if isStepMissing(e.Faults, faults.FloodName) {
 				r.Find(verify.Invalid, "", "%s", text)
 			} else {
 				r.Slowed(evidence.Span{From: limit.End, To: e.End}, "", "%s", text)
@@ -208,7 +208,7 @@ var urgentUnderLimitCheck = verify.Check{
 }
 
 func checkUrgentUnderLimit(e *verify.Evidence, r *verify.Report) {
-	if metLimit(e, r) == nil {
+	if metLimit(e.Faults, r) == nil {
 		return
 	}
 	var longest time.Duration

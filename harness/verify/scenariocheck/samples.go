@@ -8,9 +8,9 @@ import (
 
 // samplesOf returns one sample per acknowledged email, from the intended time of its request.
 // It leaves out emails that were cancelled and not delivered.
-func samplesOf(e *verify.Evidence) []loadgen.Sample {
+func samplesOf(mails *verify.MailIndex) []loadgen.Sample {
 	var samples []loadgen.Sample
-	for _, m := range e.Mails.All {
+	for _, m := range mails.All {
 		asked := verify.FirstAcknowledged(m)
 		if asked == nil || m.MayBeCancelled() && !m.Delivered() {
 			continue

@@ -43,7 +43,7 @@ var recoveryCheck = verify.Check{
 // checkRecovery allows RecoveryBound for the first delivery after a fault, or the time until the
 // next one.
 func checkRecovery(e *verify.Evidence, r *verify.Report) {
-	measureRecovery(e, r)
+	measureRecovery(e.History, r)
 	injected := injectedFaults(e.History)
 	r.Looked(len(injected))
 	delivered := deliveries(e.History)
@@ -53,9 +53,9 @@ func checkRecovery(e *verify.Evidence, r *verify.Report) {
 			until = injected[i+1].Start
 		}
 		if _, ok := firstIn(delivered, f.End, until); !ok {
-			missedAfter(e, r, f, f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
+			missedAfter(e.History, r, f, f.End, until, fmt.Sprintf("%s on %s ended at %s, and nothing was delivered in the %.1f s after it",
 				f.Name, f.Target, sinceStart(e.History, f.End), time.Duration(until-f.End).Seconds()))
-		} else if n := undeliveredSince(e, f.End); n > 0 { // what was delivered was already on its way
+		} else if n := undeliveredSince(e.Mails, f.End); n > 0 { // what was delivered was already on its way
 			r.Slowed(evidence.Span{From: f.End, To: e.End}, "", "%s on %s ended at %s, and none of the %d emails that were confirmed after it was delivered",
 				f.Name, f.Target, sinceStart(e.History, f.End), n)
 		}
@@ -77,8 +77,8 @@ func checkRecovery(e *verify.Evidence, r *verify.Report) {
 }
 
 // undeliveredSince counts the emails that were confirmed after a time, if none of them was delivered.
-func undeliveredSince(e *verify.Evidence, from int64) (n int) {
-	for _, m := range e.Mails.All {
+func undeliveredSince(mails *verify.MailIndex, from int64) (n int) {
+	for _, m := range mails.All {
 		if len(m.Ops) == 0 || m.Ops[0].Call <= from || !m.Confirmed() || m.MayBeCancelled() {
 			continue
 		}
@@ -132,10 +132,10 @@ func checkReadiness(e *verify.Evidence, r *verify.Report) {
 
 // measureRecovery measures the longest gap without a delivery around each fault, and what was
 // published or delivered again.
-func measureRecovery(e *verify.Evidence, r *verify.Report) {
-	injected, delivered := injectedFaults(e.History), deliveries(e.History)
+func measureRecovery(h *evidence.History, r *verify.Report) {
+	injected, delivered := injectedFaults(h), deliveries(h)
 	for i, f := range injected {
-		until := e.End
+		until := h.End
 		if i+1 < len(injected) {
 			until = injected[i+1].Start
 		}
@@ -146,10 +146,10 @@ func measureRecovery(e *verify.Evidence, r *verify.Report) {
 		}
 	}
 	var again, recovered float64
-	if e.Final == nil {
+	if h.Final == nil {
 		return
 	}
-	for counter, n := range e.Final.Counters {
+	for counter, n := range h.Final.Counters {
 		if strings.Contains(counter, "deliveries_total") && strings.Contains(counter, `redelivered="true"`) {
 			again += n
 		}
@@ -158,7 +158,7 @@ func measureRecovery(e *verify.Evidence, r *verify.Report) {
 			r.Measure("recovered: "+counter, n, "", "")
 		}
 	}
-	r.Measure("events in the topic more than once", float64(topicRepeats(e.History)), "", "published again since an answer did not come")
+	r.Measure("events in the topic more than once", float64(topicRepeats(h)), "", "published again since an answer did not come")
 	r.Measure("redeliveries", again, "", "marked as such by the broker")
 	r.Measure("recovered by the sweeper", recovered, "", "")
 }

@@ -19,7 +19,7 @@ var shutdownCheck = verify.Check{
 }
 
 func checkShutdown(e *verify.Evidence, r *verify.Report) {
-	attempts := attemptsUnder(e, faults.DrainedName, func(evidence.Attempt) bool { return true })
+	attempts := attemptsUnder(e.History, faults.DrainedName, func(evidence.Attempt) bool { return true })
 	// On a busy machine, the first held attempt can reach its deadline while the fault waits for the others.
 	if i := slices.IndexFunc(e.Processes, func(p evidence.Process) bool { return p.Event == "terminated" }); i >= 0 {
 		for _, a := range e.Attempts {

@@ -39,10 +39,10 @@ func checkExactAttempts(e *verify.Evidence, r *verify.Report) {
 	for _, key := range slices.Sorted(maps.Keys(confirmed)) {
 		if n := attempts[key]; n != e.Meta.MaxAttempts {
 			text := fmt.Sprintf("the server saw %d attempts, %d are configured", n, e.Meta.MaxAttempts)
-			if n < e.Meta.MaxAttempts && outlastedFaults(e, e.Mails.ByKey[key]) {
+			if n < e.Meta.MaxAttempts && outlastedFaults(e.History, e.Mails.ByKey[key]) {
 				r.Find(verify.Invalid, key, "%s", text)
 			} else {
-				behindOrSlowed(e, r, n < e.Meta.MaxAttempts, key, text)
+				behindOrSlowed(e.Mails, r, n < e.Meta.MaxAttempts, key, text)
 			}
 		}
 	}
@@ -59,7 +59,7 @@ var hotLoopCheck = verify.Check{
 
 func checkHotLoop(e *verify.Evidence, r *verify.Report) {
 	checkDeliveries(e, r)
-	checkCPU(e, r, DownCPU)
+	checkCPU(e.History, r, DownCPU)
 }
 
 // checkDeliveries compares the broker's deliveries with the attempts: a message that is requeued

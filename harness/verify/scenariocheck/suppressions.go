@@ -34,7 +34,7 @@ func checkOnlyBadAddressesSuppressed(e *verify.Evidence, r *verify.Report) {
 		r.Looked(1)
 		switch to := m.Ops[0].Recipient; {
 		case bad[to] && len(m.Attempts) > 0:
-			r.Breach(m.Key, "%s", "the campaign went to "+to+", although its hard bounce or complaint had been acknowledged")
+			r.Breach(m.Key, "the campaign went to %s, although its hard bounce or complaint had been acknowledged", to)
 		case !bad[to] && len(m.Attempts) == 0:
 			text := "the campaign left out " + to + ", which had no hard bounce and no complaint"
 			if m.Confirmed() {

@@ -11,8 +11,8 @@ import (
 )
 
 // withKills completes a sentence about a latency.
-func withKills(e *verify.Evidence) string {
-	return ", " + summary.WithKills(summary.AnyKill(e.History))
+func withKills(h *evidence.History) string {
+	return ", " + summary.WithKills(summary.AnyKill(h))
 }
 
 // measureLatency adds the figures of a distribution; ∞ is written as -1.
@@ -27,13 +27,13 @@ func measureLatency(r *verify.Report, name string, l *loadgen.Latency) {
 // ticketLatency returns the latencies of the tickets whose confirmation was intended
 // in [from, to), without those that a fault delays.
 func ticketLatency(e *verify.Evidence, r *verify.Report, from, to int64) ticketLatencies {
-	return latencyOf(e, r, func(s loadgen.Sample) bool { return s.Intended >= from && s.Intended < to && !isDelayed(e, s.Key) })
+	return latencyOf(e.Mails, r, func(s loadgen.Sample) bool { return s.Intended >= from && s.Intended < to && !isDelayed(e, s.Key) })
 }
 
 // latencyOf returns the latencies of the tickets that count.
-func latencyOf(e *verify.Evidence, r *verify.Report, counts func(loadgen.Sample) bool) ticketLatencies {
+func latencyOf(mails *verify.MailIndex, r *verify.Report, counts func(loadgen.Sample) bool) ticketLatencies {
 	l := ticketLatencies{accepted: new(loadgen.Latency), sent: new(loadgen.Latency), lateFrom: math.MaxInt64}
-	for _, s := range samplesOf(e) {
+	for _, s := range samplesOf(mails) {
 		if s.Kind != "ticket" || !counts(s) {
 			continue
 		}
@@ -53,16 +53,16 @@ func latencyOf(e *verify.Evidence, r *verify.Report, counts func(loadgen.Sample)
 }
 
 // attemptsUnder returns, for each email that a fault affected, how many of its attempts count.
-func attemptsUnder(e *verify.Evidence, fault string, counts func(evidence.Attempt) bool) map[string]int {
+func attemptsUnder(h *evidence.History, fault string, counts func(evidence.Attempt) bool) map[string]int {
 	attempts := map[string]int{}
-	for _, f := range e.Faults {
+	for _, f := range h.Faults {
 		if f.Name == fault {
 			for _, key := range f.Keys {
 				attempts[key] = 0
 			}
 		}
 	}
-	for _, a := range e.Attempts {
+	for _, a := range h.Attempts {
 		if _, ok := attempts[a.Key]; ok && counts(a) {
 			attempts[a.Key]++
 		}

@@ -29,14 +29,14 @@ var allTicketsFastCheck = verify.Check{
 func checkAllTicketsFast(e *verify.Evidence, r *verify.Report) {
 	limit, err := time.ParseDuration(e.Meta.Params[evidence.ParamP95Limit])
 	if err != nil {
-		r.Find(verify.HarnessError, "", "%s", "the limit of the p95: "+err.Error())
+		r.Find(verify.HarnessError, "", "the limit of the p95: %v", err)
 		return
 	}
 	var all loadgen.Latency
 	var late int
 	var lateTo int64
 	lateFrom := int64(math.MaxInt64)
-	for _, s := range samplesOf(e) {
+	for _, s := range samplesOf(e.Mails) {
 		m := e.Mails.ByKey[s.Key]
 		if s.Kind != "ticket" || m.MayBeCancelled() || BookedForReader(e.History, s.Intended) {
 			continue
@@ -58,7 +58,7 @@ func checkAllTicketsFast(e *verify.Evidence, r *verify.Report) {
 	measureLatency(r, "all tickets, to stored", &all)
 	assertP95(r, &all, limit, "")
 	p95 := all.Quantile(0.95)
-	text := fmt.Sprintf("the p95 of the %d timed tickets is %s%s; %d of them missed the limit of %s", all.N(), loadgen.Text(p95), withKills(e), late, limit)
+	text := fmt.Sprintf("the p95 of the %d timed tickets is %s%s; %d of them missed the limit of %s", all.N(), loadgen.Text(p95), withKills(e.History), late, limit)
 	switch {
 	case p95 == loadgen.Never:
 		r.Behind("", "%s", text)
@@ -119,7 +119,7 @@ func checkOthersStayFast(e *verify.Evidence, r *verify.Report) {
 		case l.accepted.N() < FloodSamples:
 			r.Find(verify.Invalid, "", "%d tickets were confirmed during %s that it does not delay: too few for a p95", l.accepted.N(), f.Name)
 		case p95 >= TicketP95Limit:
-			r.Missed(l.lateFrom, l.lateTo, "", "the p95 of the %d tickets that %s does not delay is %s%s", l.accepted.N(), f.Name, loadgen.Text(p95), withKills(e))
+			r.Missed(l.lateFrom, l.lateTo, "", "the p95 of the %d tickets that %s does not delay is %s%s", l.accepted.N(), f.Name, loadgen.Text(p95), withKills(e.History))
 		}
 	}
 }

@@ -23,7 +23,7 @@ func checkReconciled(e *verify.Evidence, r *verify.Report) {
 	r.Looked(len(became))
 	for _, row := range e.Final.Rows {
 		if row.State != "sent" {
-			behindOrSlowed(e, r, verify.IsUnfinished(row.State) || row.State == "unknown", row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
+			behindOrSlowed(e.Mails, r, verify.IsUnfinished(row.State) || row.State == "unknown", row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
 		}
 	}
 	if len(became) == 0 {
