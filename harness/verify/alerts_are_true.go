@@ -121,5 +121,6 @@ func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *Report) {
 func metTrouble(config *systemConfig, faults faultLog, c claim) bool {
 	atBackup := slices.ContainsFunc(c.attempts, func(a *evidence.Attempt) bool { return a.Backup })
 	affected := slices.ContainsFunc(c.attempts, func(a *evidence.Attempt) bool { return a.Fault != "" })
-	return config.hasBackup() && (affected || atBackup && faults.ofServer(serverMail, overlaps(c.At, c.end)) != nil)
+	leftFaultyPrimary := atBackup && faults.ofServer(serverMail, overlaps(c.At, c.end)) != nil
+	return config.hasBackup() && (affected || leftFaultyPrimary)
 }

@@ -149,7 +149,9 @@ func (cancellations *cancellationLog) readWithItsCancellation(m *Mail) bool {
 	if first == nil || !inOneBatch(first) || cancelRecord(first) || len(m.Transitions) == 0 {
 		return false
 	}
-	from, to, records := cancellations.readUntil(first), m.Transitions[0].At, 0
+	from := cancellations.readUntil(first)
+	to := m.Transitions[0].At
+	records := 0
 	for i := range cancellations.topic {
 		if at := cancellations.topic[i].At; at >= from && at <= to {
 			records++

@@ -32,7 +32,8 @@ func checkDeath(e *Evidence, m *Mail, r *Report) {
 	if noAddress(m) || isRefusedAfterCommit(e.config, m) { // content-and-recipient reports the latter
 		return
 	}
-	if made, limit := m.Rows[0].Attempts, e.rows.attemptLimit(m); made < limit {
+	made := m.Rows[0].Attempts
+	if limit := e.rows.attemptLimit(m); made < limit {
 		r.Slowed(e.rows.overruns(m), m.Key, "DEAD after %d of %d attempts, and the mail server never rejected it permanently", made, limit)
 		return
 	}

@@ -62,7 +62,8 @@ func givenUpAfterTimeout(mails *MailIndex, failures *failureCauses) (late []clai
 // them that were delivered.
 func countOwed(mails *MailIndex, ending *Ending) (owed, delivered int) {
 	for _, m := range mails.All {
-		if m.Campaign != "" || !m.Confirmed() || m.MayBeCancelled() || !m.Delivered() && ending.waiting(m) {
+		stillWaits := !m.Delivered() && ending.waiting(m)
+		if m.Campaign != "" || !m.Confirmed() || m.MayBeCancelled() || stillWaits {
 			continue // quiesced evaluates what still waits
 		}
 		owed++

@@ -14,5 +14,6 @@ const maxAvoidance = int64(35 * time.Second)
 // nothing unless it names a bad address. Release ecb38825 claims an email again at once after a temporary error of the
 // mail system (RFC 3463 3.4).
 func causesFailover(config *systemConfig, a *evidence.Attempt) bool {
-	return refusedByBackup(a) || config.hasBackup() && refused(a) && strings.Contains(replyCodes(a), "4.3.")
+	isErrorOfMailSystem := config.hasBackup() && refused(a) && strings.Contains(replyCodes(a), "4.3.")
+	return refusedByBackup(a) || isErrorOfMailSystem
 }

@@ -117,7 +117,9 @@ func cancelledUnasked(m *Mail) bool {
 const refusedFrom = 1000 << 10
 
 func (losses *lossRules) lostWithoutRow(m *Mail) (bool, string) {
-	if m.Campaign == "" && m.MayBeCancelled() || m.Campaign != "" && stoppedFirst(m) {
+	wasCancelled := m.Campaign == "" && m.MayBeCancelled()
+	wasStopped := m.Campaign != "" && stoppedFirst(m)
+	if wasCancelled || wasStopped {
 		return false, ""
 	}
 	if m.Alerted(alertParked) && templateRefusal(losses.config, m) != "" {

@@ -254,7 +254,8 @@ func (mails *MailIndex) shareEvents() {
 		if of := mails.ByKey[m.terms.Event]; of != nil && of != m {
 			m.Outbox, m.Topic = slices.Concat(of.Outbox, m.Outbox), slices.Concat(of.Topic, m.Topic)
 		}
-		if m.reminds = mails.ByKey[m.terms.Reminds]; m.reminds != nil {
+		m.reminds = mails.ByKey[m.terms.Reminds]
+		if m.reminds != nil {
 			for _, o := range m.reminds.Ops {
 				if shared := *o; o.Name == "cancel" {
 					shared.Answer = "" // it was about the other message

@@ -12,7 +12,8 @@ import (
 
 const (
 	// farTooLate is a wait that leastFarTooLate tickets must not have. They may be too few for the 95 %.
-	farTooLate, leastFarTooLate = 3 * ticketBound, 3
+	farTooLate      = 3 * ticketBound
+	leastFarTooLate = 3
 	// promptRetry is how soon after its due time one retry in ten must be claimed. The others may
 	// wait for busy workers.
 	promptRetry = 2 * time.Second

@@ -67,7 +67,8 @@ func checkOutboxTransactions(tables Columns, changes []evidence.Change, r *Repor
 		if ch.Table != tables.Orders.Table || ch.New == nil {
 			continue
 		}
-		id, now := ch.Database+"/"+ch.New[tables.Orders.ID], ch.New[tables.Orders.Status]
+		id := ch.Database + "/" + ch.New[tables.Orders.ID]
+		now := ch.New[tables.Orders.Status]
 		became := now == tables.Orders.Confirmed && status[id] != now
 		status[id] = now
 		if !became {

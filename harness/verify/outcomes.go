@@ -140,7 +140,8 @@ func (o *Outcomes) addAttempts(e *Evidence, m *Mail) {
 	undecided := 0
 	forgotten := e.faults.excusing(forgottenSend, func(f *evidence.Fault) bool { return cutShort(f) || slices.Contains(f.Keys, m.Key) }) != nil // by a restore
 	for i := 1; i < len(copies) && e.config.mayDuplicate(m); i++ {
-		if forgotten && i == 1 || e.excuses.explainsCopy(m, copies[i-1], copies[i]) {
+		followsRestore := forgotten && i == 1
+		if followsRestore || e.excuses.explainsCopy(m, copies[i-1], copies[i]) {
 			allowed++
 		} else if excusesCopy(e.excuses, e.slowness, m, copies[i-1], copies[i]) {
 			undecided++

@@ -54,7 +54,7 @@ func checkGaps(e *Evidence, m *Mail, r *Report) {
 	number := 0 // of the attempt, counted as the system counts it, or fewer
 	for i, a := range m.Attempts {
 		r.Looked(1)
-		if !counts(a) || i+1 < len(m.Attempts) && e.ledger.inRun(a) {
+		if !counts(a) || (i+1 < len(m.Attempts) && e.ledger.inRun(a)) {
 			continue
 		}
 		number++
@@ -163,7 +163,8 @@ const leastPostponed = 5 * time.Second
 // one that is too early. A longer delay is allowed after a reply about the sender, or while the
 // mail server was unavailable.
 func checkDelays(e *Evidence, m *Mail, r *Report) {
-	delays, c := e.config.RetryDelays, e.Columns.Mails
+	delays := e.config.RetryDelays
+	c := e.Columns.Mails
 	if len(delays) == 0 || c.NextAttemptAt == "" || slices.ContainsFunc(m.Attempts, aboutSender) {
 		return
 	}

@@ -91,7 +91,8 @@ func outcomeUnknown(e *Evidence, m *Mail) bool {
 	for _, c := range m.claims() {
 		lost, at := ownerLost(e, c)
 		inTime := func(a *evidence.Attempt) bool { return answered(a) && e.excuses.recordedBy(a) < at }
-		if lost && !slices.ContainsFunc(c.attempts, inTime) || outlivedOwner(e.faults, e.processes, c) {
+		lostBeforeOutcome := lost && !slices.ContainsFunc(c.attempts, inTime)
+		if lostBeforeOutcome || outlivedOwner(e.faults, e.processes, c) {
 			return true
 		}
 	}

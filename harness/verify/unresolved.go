@@ -197,7 +197,8 @@ func timeToRecord(clock runClock, config *systemConfig, mails *MailIndex) int64 
 			took = append(took, at-m.Attempts[0].To)
 		}
 	}
-	least, most := int64(leastRecordTime), max(config.Lease.Nanoseconds(), int64(leastRecordTime))
+	least := int64(leastRecordTime)
+	most := max(config.Lease.Nanoseconds(), least)
 	if len(took) == 0 {
 		return most
 	}

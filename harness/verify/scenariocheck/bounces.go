@@ -33,7 +33,7 @@ func checkBounces(e *verify.Evidence, r *verify.Report) {
 		switch {
 		case i < 0 && reported == Bounced:
 			r.Breach(m.Key, "the booking service reports that it bounced, and it did not")
-		case i >= 0 && reported != Bounced && (!m.SMS() || len(attempts) == 1 && isNamedByFault(e.Faults, m.Key)):
+		case i >= 0 && reported != Bounced && (!m.SMS() || (len(attempts) == 1 && isNamedByFault(e.Faults, m.Key))):
 			r.Missed(attempts[i].To, e.End, "", "%s bounced, and at the end the booking service reports %q", m.Key, reported)
 		}
 	}

@@ -78,7 +78,8 @@ var faultsMeetFloodCheck = verify.Check{
 }
 
 func checkFaultsMeetFlood(e *verify.Evidence, r *verify.Report) {
-	outages, hit, overtaken := killOutages(e.History), 0, 0
+	outages := killOutages(e.History)
+	var hit, overtaken int
 	for _, m := range e.Mails.All {
 		if m.Campaign == "" {
 			r.Looked(1)
@@ -107,7 +108,8 @@ var untouchedStayFastCheck = verify.Check{
 }
 
 func checkUntouchedStayFast(e *verify.Evidence, r *verify.Report) {
-	all, untouched := latencyOf(e.Mails, r, func(loadgen.Sample) bool { return true }), untouchedTickets(e, r)
+	all := latencyOf(e.Mails, r, func(loadgen.Sample) bool { return true })
+	untouched := untouchedTickets(e, r)
 	r.Looked(untouched.sent.N())
 	measureLatency(r, "all tickets, to accepted", all.accepted)
 	measureLatency(r, UntouchedLatency, untouched.sent)

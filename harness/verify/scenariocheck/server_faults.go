@@ -133,7 +133,8 @@ func checkReadiness(e *verify.Evidence, r *verify.Report) {
 // measureRecovery measures the longest gap without a delivery around each fault, and what was
 // published or delivered again.
 func measureRecovery(h *evidence.History, r *verify.Report) {
-	injected, delivered := injectedFaults(h), deliveries(h)
+	injected := injectedFaults(h)
+	delivered := deliveries(h)
 	for i, f := range injected {
 		until := h.End
 		if i+1 < len(injected) {

@@ -76,7 +76,8 @@ func checkDeliveries(e *verify.Evidence, r *verify.Report) {
 			again += n
 		}
 	}
-	mails, attempts := float64(len(e.Final.Rows)), float64(len(e.Attempts))
+	mails := float64(len(e.Final.Rows))
+	attempts := float64(len(e.Attempts))
 	if all == 0 || mails == 0 {
 		r.Find(verify.Invalid, "", "the system counted no deliveries")
 		return
