@@ -1,13 +1,11 @@
 package scenarios
 
 import (
-	"fmt"
 	"time"
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
-	"mailproof/harness/verify"
 )
 
 // offsetReset is CASE-3: the bridge's offsets are reset to the beginning, so every event arrives again,
@@ -33,26 +31,5 @@ func offsetReset() runner.Scenario {
 		},
 		Expect:  40 * time.Second,
 		Quiesce: 90 * time.Second,
-	}
-}
-
-const duplicatesCounter = `notifyd_bridge_events_total{result="duplicate"}`
-
-func checkOffsetReset(c *checking) {
-	again := 0
-	for _, f := range c.Faults {
-		if f.Name == "rewind" {
-			again = f.Count
-		}
-	}
-	absorbed := c.Final.Counters[duplicatesCounter]
-	c.looked(again)
-	c.measure("events that came again", float64(again), "", "")
-	c.measure("of those, recognised as duplicates", absorbed, "", "")
-	switch {
-	case again < 200:
-		c.find(verify.Invalid, "", fmt.Sprintf("only %d events came again, the minimum is 200", again))
-	case absorbed < float64(again):
-		c.behind("", fmt.Sprintf("%d events came again, %.0f were found to be duplicates", again, absorbed))
 	}
 }

@@ -1,11 +1,9 @@
 package scenarios
 
 import (
-	"fmt"
 	"time"
 
 	"mailproof/harness/runner"
-	"mailproof/harness/verify"
 )
 
 // reconcileLog is lost-reply under at-most-once, and the system can read the mail server's log. Each
@@ -19,24 +17,4 @@ func reconcileLog() runner.Scenario {
 	s.System.ReconcileEvery = 300 * time.Millisecond
 	s.Checks = append(s.Checks, "unknown-is-resolved")
 	return s
-}
-
-func checkReconciled(c *checking) {
-	columns := verify.DefaultColumns().Mails
-	became := map[string]bool{}
-	for _, ch := range c.Changes {
-		if ch.Table == columns.Table && ch.New[columns.Status] == "UNKNOWN" {
-			became[fmt.Sprint(ch.New[columns.Key])] = true
-		}
-	}
-	c.looked(len(became))
-	for _, row := range c.Final.Rows {
-		if row.State != "sent" {
-			c.behindOrSlowed(runner.IsUnfinished(row.State) || row.State == "unknown", row.Key, fmt.Sprintf("with the log at hand each email ends sent; it is %s", row.State))
-		}
-	}
-	if len(became) == 0 {
-		c.find(verify.Invalid, "", "at least one email becomes UNKNOWN; none did")
-	}
-	c.measure("emails that were UNKNOWN", float64(len(became)), "", "")
 }

@@ -78,24 +78,6 @@ func recovery() runner.Scenario {
 	return s
 }
 
-func checkRecoveryAsPromised(c *checking) {
-	for _, key := range c.Keys {
-		if m := c.Mails[key]; m.Confirmed() && len(c.Faults) == 1 && c.Faults[0].Witness != "" { // else the run is invalid
-			c.looked(1)
-			copies, minCopies := len(m.Copies()), btoi(!m.MayBeCancelled())
-			maxCopies := minCopies + btoi(slices.Contains(c.Faults[0].Keys, key))
-			if copies < minCopies || copies > maxCopies {
-				text := fmt.Sprintf("the recipient has %d copies, and the manual promises %d to %d", copies, minCopies, maxCopies)
-				if copies < minCopies {
-					c.behind(key, text)
-				} else {
-					c.slowed(c.Resent(key), key, text)
-				}
-			}
-		}
-	}
-}
-
 // recovering is one run of a procedure. Its first error cancels ctx, and so ends the later steps.
 type recovering struct {
 	*runner.Env

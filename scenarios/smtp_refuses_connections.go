@@ -6,12 +6,11 @@ import (
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 const (
-	refusedName      = "smtp-refuses-connections"
-	idleWhileRefused = "idle-while-refused"
-	refusedCPU       = runner.MailService + " CPU, connections refused"
+	refusedName = "smtp-refuses-connections"
 )
 
 // smtpRefusesConnections is the other half of AC8. A refused connection fails at once and costs no
@@ -25,7 +24,7 @@ func smtpRefusesConnections() runner.Scenario {
 		Proves:     []string{"AC8", "M6-10"},
 		Variants:   []runner.Variant{runner.AtLeastOnce()},
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
-		Checks:     append(runner.EveryEmail(), idleWhileRefused),
+		Checks:     append(runner.EveryEmail(), scenariocheck.IdleWhileRefused),
 		System:     runner.FastSystem(),
 		Load:       runner.Load{Baseline: 30, Bookings: 300, PerSecond: 20},
 		Expect:     40 * time.Second,
@@ -36,5 +35,3 @@ func smtpRefusesConnections() runner.Scenario {
 		},
 	}
 }
-
-func checkIdleWhileRefused(c *checking) { checkCPU(c, refusedCPU) }

@@ -2,35 +2,33 @@ package verify
 
 import "mailproof/harness/evidence"
 
-var campaignDelivered = rule{
-	name:      "campaign-delivered",
-	statement: "Every email of the campaign is delivered. Under at-most-once, only those that a killed process held may stay undelivered.",
+var campaignDelivered = Check{
+	Name:      "campaign-delivered",
+	Statement: "Every email of the campaign is delivered. Under at-most-once, only those that a killed process held may stay undelivered.",
 	needs:     needsWAL,
 	namedOnly: true,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		var undelivered int
 		var example string
-		during := e.Lifetime("")
-		e.mails(func(m *Mail) {
+		during := e.Mails.Lifetime("")
+		for _, m := range e.Mails.All {
 			if !isMarketing(m) {
-				return
+				continue
 			}
-			r.looked(1)
-			if !e.missed(m) {
-				return
+			r.Looked(1)
+			if !e.Ending.undelivered(m) {
+				continue
 			}
 			undelivered++
 			if !m.givenUp() {
 				during = evidence.Span{}
 			}
-			if _, held := e.killedHolder(m); !held {
+			if _, held := killedHolder(e.processes, e.rows, m); !held {
 				example = m.Key
 			}
-		})
-		if excused := e.heldAtKills(isMarketing); undelivered > excused {
-			r.slowed(e, during, example, "%d marketing emails were not delivered, and the kills excuse %d", undelivered, excused)
+		}
+		if excused := heldAtKills(e, isMarketing); undelivered > excused {
+			r.Slowed(during, example, "%d marketing emails were not delivered, and the kills excuse %d", undelivered, excused)
 		}
 	},
 }
-
-func isMarketing(m *Mail) bool { return m.Campaign != "" }

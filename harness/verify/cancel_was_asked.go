@@ -2,25 +2,24 @@ package verify
 
 import (
 	"math"
-	"strings"
 
 	"mailproof/harness/evidence"
 )
 
-var cancelWasAsked = rule{
-	name:      "cancel-was-asked",
-	statement: "A row records a cancellation, or becomes CANCELLED, only after somebody has cancelled the email, its booking or its campaign.",
+var cancelWasAsked = Check{
+	Name:      "cancel-was-asked",
+	Statement: "A row records a cancellation, or becomes CANCELLED, only after somebody has cancelled the email, its booking or its campaign.",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
+	Run: func(e *Evidence, r *Report) {
 		cancels := map[string][]*evidence.Op{} // by booking
 		for i := range e.Ops {
 			if o := &e.Ops[i]; o.Name == "cancel" && o.Booking != "" && o.Outcome != evidence.OpFail {
 				cancels[o.Booking] = append(cancels[o.Booking], o)
 			}
 		}
-		e.mails(func(m *Mail) {
-			r.looked(1)
-			asked := e.cancelAskedAt(m, cancels)
+		for _, m := range e.Mails.All {
+			r.Looked(1)
+			asked := cancelAskedAt(m, cancels)
 			for i := range m.Transitions {
 				tr := &m.Transitions[i]
 				column := e.Columns.Mails.CancelAsked
@@ -28,19 +27,19 @@ var cancelWasAsked = rule{
 				switch {
 				case !marked || asked <= tr.At+sameInstant:
 				case asked == math.MaxInt64:
-					r.breach(m.Key, "%s → %s, marked as cancelling, and nobody cancelled it (commit %d)", orNone(tr.From), tr.To, tr.Order)
+					r.Breach(m.Key, "%s → %s, marked as cancelling, and nobody cancelled it (commit %d)", orNone(tr.From), tr.To, tr.Order)
 				default:
-					r.breach(m.Key, "%s → %s, marked as cancelling %d ms before anybody cancelled it (commit %d)", orNone(tr.From), tr.To, (asked-tr.At)/1e6, tr.Order)
+					r.Breach(m.Key, "%s → %s, marked as cancelling %d ms before anybody cancelled it (commit %d)", orNone(tr.From), tr.To, (asked-tr.At)/1e6, tr.Order)
 				}
 			}
-		})
+		}
 	},
 }
 
 // cancelAskedAt is the earliest time at which a cancellation can have concerned the
 // email, math.MaxInt64 if none can. A cancellation that was answered before the email
 // was asked for was about an older one of the same booking.
-func (e *Evidence) cancelAskedAt(m *Mail, cancels map[string][]*evidence.Op) int64 {
+func cancelAskedAt(m *Mail, cancels map[string][]*evidence.Op) int64 {
 	asked := m.firstCancel()
 	request := m.request()
 	for _, row := range m.Rows {
@@ -52,25 +51,3 @@ func (e *Evidence) cancelAskedAt(m *Mail, cancels map[string][]*evidence.Op) int
 	}
 	return asked
 }
-
-// firstCancel is when the email, or its campaign, was first cancelled: by a call, or by a record
-// that the harness put on the topic. It is math.MaxInt64 if it never was.
-func (m *Mail) firstCancel() int64 {
-	first := int64(math.MaxInt64)
-	if m.reminds != nil {
-		first = m.reminds.firstCancel()
-	}
-	for _, o := range m.Ops {
-		if withdraws(o) {
-			first = min(first, o.Call)
-		}
-	}
-	for _, rec := range m.Topic {
-		if cancelRecord(rec) && rec.Producer != "" {
-			first = min(first, rec.At)
-		}
-	}
-	return first
-}
-
-func cancelRecord(rec *evidence.TopicRecord) bool { return strings.HasSuffix(rec.Type, "Cancelled") }

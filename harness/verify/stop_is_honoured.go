@@ -6,37 +6,33 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// claimInProgress is how long a claim may take to commit on a busy machine. A claim that read the
-// row before a stop or an expiry may commit after it (READ COMMITTED).
-const claimInProgress = time.Second
-
-var stopIsHonoured = rule{
-	name:      "stop-is-honoured",
-	statement: "Once the stop of a campaign is acknowledged, no further email of it is claimed: what had not been claimed is never sent (C-14).",
+var stopIsHonoured = Check{
+	Name:      "stop-is-honoured",
+	Statement: "Once the stop of a campaign is acknowledged, no further email of it is claimed: what had not been claimed is never sent (C-14).",
 	needs:     needsWAL,
-	check: func(e *Evidence, r *report) {
-		e.mails(func(m *Mail) {
+	Run: func(e *Evidence, r *Report) {
+		for _, m := range e.Mails.All {
 			if m.Campaign == "" {
-				return
+				continue
 			}
-			stopped := m.stoppedAt()
+			stopped := stoppedAt(m)
 			if stopped == 0 {
-				return
+				continue
 			}
-			r.looked(1)
+			r.Looked(1)
 			for i := range m.Transitions {
 				tr := &m.Transitions[i]
 				if late := time.Duration(tr.At - stopped); tr.claim && late > claimInProgress {
-					r.missed(e, stopped, tr.At, m.Key, "claimed %s after the stop of campaign %s had been acknowledged (commit %d)", late.Round(time.Millisecond), m.Campaign, tr.Order)
+					r.Missed(stopped, tr.At, m.Key, "claimed %s after the stop of campaign %s had been acknowledged (commit %d)", late.Round(time.Millisecond), m.Campaign, tr.Order)
 				}
 			}
-		})
+		}
 	},
 }
 
 // stoppedAt is when the first acknowledged stop of the email's campaign returned,
 // 0 if there was none.
-func (m *Mail) stoppedAt() int64 {
+func stoppedAt(m *Mail) int64 {
 	for _, o := range m.Ops {
 		if o.Name == "stop" && o.Outcome == evidence.OpOK {
 			return o.Return

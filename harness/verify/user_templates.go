@@ -11,11 +11,6 @@ import (
 
 // This file has what is checked of a message whose template is the user's.
 
-// hasUserTemplate reports a request for which the harness has no model of the wording.
-func (e *Evidence) hasUserTemplate(o *evidence.Op) bool {
-	return o.Email != nil && e.Meta.UserTemplates.Has(o.Email.Template)
-}
-
 // valuesOf returns all that a template can learn from a request, in lower case.
 func valuesOf(o *evidence.Op) string {
 	values := []string{o.Booking, o.Key, o.Recipient}
@@ -26,26 +21,26 @@ func valuesOf(o *evidence.Op) string {
 }
 
 // ownersOfWords returns a message's key for each word of its values. A word of the templates is nobody's.
-func (e *Evidence) ownersOfWords() map[string]string {
+func ownersOfWords(config *systemConfig, mails *MailIndex) map[string]string {
 	owners := map[string]string{}
-	if len(e.Meta.UserTemplates.Names) == 0 {
+	if len(config.UserTemplates.Names) == 0 {
 		return owners
 	}
-	e.mails(func(m *Mail) {
+	for _, m := range mails.All {
 		if o := m.request(); o != nil {
 			for _, word := range evidence.Words(valuesOf(o)) {
 				owners[word] = m.Key
 			}
 		}
-	})
-	for _, word := range e.Meta.UserTemplates.Words {
+	}
+	for _, word := range config.UserTemplates.Words {
 		delete(owners, word)
 	}
 	return owners
 }
 
 // checkNoForeignValue finds a word that can only have come from another message's request.
-func checkNoForeignValue(m *Mail, o *evidence.Op, a *evidence.Attempt, owners map[string]string, r *report) {
+func checkNoForeignValue(m *Mail, o *evidence.Op, a *evidence.Attempt, owners map[string]string, r *Report) {
 	shown := a.Subject
 	for i, text := range a.Texts {
 		if isHTML := i == 1; isHTML {
@@ -57,20 +52,20 @@ func checkNoForeignValue(m *Mail, o *evidence.Op, a *evidence.Attempt, owners ma
 	own := valuesOf(o) + "\n" + strings.ToLower(o.Email.Headers["List-Unsubscribe"])
 	for _, word := range evidence.Words(shown) {
 		if owner := owners[word]; owner != "" && !strings.Contains(own, word) {
-			r.breach(m.Key, "attempt %d contains %q, which is a value of %s, and neither in its own request nor in a template", a.ID, word, owner)
+			r.Breach(m.Key, "attempt %d contains %q, which is a value of %s, and neither in its own request nor in a template", a.ID, word, owner)
 			return
 		}
 	}
 }
 
 // checkFiles finds a requested attachment that is missing or changed. The user's system may add others.
-func checkFiles(m *Mail, o *evidence.Op, a *evidence.Attempt, r *report) {
+func checkFiles(m *Mail, o *evidence.Op, a *evidence.Attempt, r *Report) {
 	if len(a.Texts) == 0 {
 		return
 	}
 	for _, sum := range o.Email.Files {
 		if !slices.ContainsFunc(a.Parts, func(part string) bool { return strings.HasSuffix(part, sum) }) {
-			r.breach(m.Key, "attempt %d lacks the attachment of %s", a.ID, sum)
+			r.Breach(m.Key, "attempt %d lacks the attachment of %s", a.ID, sum)
 		}
 	}
 }
@@ -78,12 +73,12 @@ func checkFiles(m *Mail, o *evidence.Op, a *evidence.Attempt, r *report) {
 // templateRefusal says how the system turned down a request for the user's template, or is empty if it did not. The harness
 // cannot know whether the data fit that template, so this makes a run invalid, and is no failure of the system.
 // A request that the system has also accepted gets no such excuse.
-func (e *Evidence) templateRefusal(m *Mail) string {
+func templateRefusal(config *systemConfig, m *Mail) string {
 	request := m.request()
-	if request == nil || !e.hasUserTemplate(request) {
+	if request == nil || !config.hasUserTemplate(request) {
 		return ""
 	}
-	if isRefusedAfterCommit(e, m) {
+	if isRefusedAfterCommit(config, m) {
 		return "refused after its commit: " + m.Rows[0].LastError
 	}
 	wasAccepted := len(m.Attempts) > 0 || slices.ContainsFunc(m.Ops, isAcceptedOverHTTP)
@@ -101,9 +96,9 @@ func (e *Evidence) templateRefusal(m *Mail) string {
 
 // isRefusedAfterCommit reports a request in SQL for the user's template that became DEAD without an attempt. monolithd
 // checks such a request only when it claims it, and gives each claim back until then.
-func isRefusedAfterCommit(e *Evidence, m *Mail) bool {
+func isRefusedAfterCommit(config *systemConfig, m *Mail) bool {
 	request := m.request()
-	return request != nil && isSQL(request) && e.hasUserTemplate(request) && m.State() == dead && m.Rows[0].Attempts == 0 && len(m.Attempts) == 0
+	return request != nil && isSQL(request) && config.hasUserTemplate(request) && m.State() == dead && m.Rows[0].Attempts == 0 && len(m.Attempts) == 0
 }
 
 func isAcceptedOverHTTP(o *evidence.Op) bool {
