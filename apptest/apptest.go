@@ -20,10 +20,10 @@ import (
 	"mailproof/apptest/joblog"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/apptest/snapshot"
 	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
-	"mailproof/reports"
 )
 
 // The evidence.
@@ -54,7 +54,7 @@ type Config struct {
 	// Begin is called before each run, Progress during it, and Done with its result.
 	Begin    func(name, text string)
 	Progress func(text string)
-	Done     func(reports.ApplicationFault)
+	Done     func(result.Fault)
 	// Again is the command that runs one fault again.
 	Again func(fault string) string
 
@@ -69,7 +69,7 @@ type Config struct {
 // Interim is the result of a test that is in progress.
 type Interim struct {
 	// Result is what the test would report if it were interrupted now.
-	Result reports.Application
+	Result result.Application
 	// Last is true if no further fault will run.
 	Last bool
 }

@@ -21,10 +21,10 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/infra/guardian"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // The test binary is also the application that is tested.
@@ -131,7 +131,7 @@ func fileOf(t *testing.T, kind string) application.File {
 }
 
 // try tests a kind of shop with some faults.
-func try(t *testing.T, kind string, faults ...string) map[string]reports.ApplicationFault {
+func try(t *testing.T, kind string, faults ...string) map[string]result.Fault {
 	t.Helper()
 	return tryFile(t, fileOf(t, kind), faults...)
 }
@@ -140,20 +140,20 @@ func config(t *testing.T, file application.File, faults ...string) Config {
 	t.Helper()
 	return Config{
 		File: file, Dir: t.TempDir(), Seed: 7, Only: faults,
-		Begin: func(string, string) {}, Progress: func(string) {}, Done: func(reports.ApplicationFault) {}, Again: func(string) string { return "" },
+		Begin: func(string, string) {}, Progress: func(string) {}, Done: func(result.Fault) {}, Again: func(string) string { return "" },
 	}
 }
 
 // tryFile tests an application that sends twelve emails.
-func tryFile(t *testing.T, file application.File, faults ...string) map[string]reports.ApplicationFault {
+func tryFile(t *testing.T, file application.File, faults ...string) map[string]result.Fault {
 	t.Helper()
 	c := config(t, file, faults...)
-	result, err := Run(t.Context(), c)
+	res, err := Run(t.Context(), c)
 	require.NoError(t, err)
-	requireChecked(t, c.Dir, result)
-	require.Equal(t, 12, result.Expected)
-	out := map[string]reports.ApplicationFault{}
-	for _, f := range result.Faults {
+	requireChecked(t, c.Dir, res)
+	require.Equal(t, 12, res.Expected)
+	out := map[string]result.Fault{}
+	for _, f := range res.Faults {
 		out[f.Name] = f
 	}
 	return out
@@ -206,9 +206,9 @@ func TestLongNightlyRetryAfterFiveMinutesArrivesWithTheMovedClock(t *testing.T) 
 	file, err := application.Load("cases/testdata/cases/backoff-5min")
 	require.NoError(t, err)
 	file.Quiet = time.Second
-	result, err := Run(t.Context(), config(t, file, "rejected-once"))
+	res, err := Run(t.Context(), config(t, file, "rejected-once"))
 	require.NoError(t, err)
-	require.Equal(t, "pass delayed=20", fixture.Counts(result.Faults[0]))
+	require.Equal(t, "pass delayed=20", fixture.Counts(res.Faults[0]))
 }
 
 func TestLongApplicationThatCannotWorkWithTheMovedClockIsTestedWithout(t *testing.T) {
@@ -221,10 +221,10 @@ func TestLongApplicationThatCannotWorkWithTheMovedClockIsTestedWithout(t *testin
 	file.Processes["cache"] = application.Program{
 		Run: `[ -z "$FAKETIME_TIMESTAMP_FILE" ] || echo "libfaketime: Cannot recover from unexpected recursive calls"; exec sleep 1h`, Again: time.Second,
 	}
-	result, err := Run(t.Context(), config(t, file, "reply-lost"))
+	res, err := Run(t.Context(), config(t, file, "reply-lost"))
 	require.NoError(t, err)
-	require.Equal(t, verify.Pass, result.Verdict)
-	require.Contains(t, result.Notes[0], "did not work with libfaketime")
+	require.Equal(t, verify.Pass, res.Verdict)
+	require.Contains(t, res.Notes[0], "did not work with libfaketime")
 }
 
 func TestLongNightlyEmailIsLostIfTheParentForgetsTheJobOfAKilledChild(t *testing.T) {
@@ -293,12 +293,12 @@ func TestLongNightlyBatchThatIsNotedAtItsEndIsSentAgainWithoutNeed(t *testing.T)
 }
 
 // requireChecked requires that the saved records give the same result.
-func requireChecked(t *testing.T, dir string, result reports.Application) {
+func requireChecked(t *testing.T, dir string, res result.Application) {
 	t.Helper()
 	again, err := Check(dir)
 	require.NoError(t, err)
-	require.Equal(t, result.Verdict, again.Verdict)
-	require.Equal(t, result.Faults, again.Faults)
+	require.Equal(t, res.Verdict, again.Verdict)
+	require.Equal(t, res.Faults, again.Faults)
 }
 
 func TestUpdatingTheBaselineAcceptsAFindingAtARealDatabase(t *testing.T) {
@@ -309,20 +309,20 @@ func TestUpdatingTheBaselineAcceptsAFindingAtARealDatabase(t *testing.T) {
 	c := config(t, file, "step-fails")
 	var written []record.Known
 	c.UpdateBaseline = func(entries []record.Known) error { written = entries; return nil }
-	result, err := Run(t.Context(), c)
+	res, err := Run(t.Context(), c)
 	require.NoError(t, err)
-	require.Equal(t, verify.Pass, result.Verdict)
+	require.Equal(t, verify.Pass, res.Verdict)
 	require.Len(t, written, 1)
 	require.Equal(t, "sent-before-commit", written[0].ID)
-	requireChecked(t, c.Dir, result)
+	requireChecked(t, c.Dir, res)
 }
 
 func TestAFailureOfTheMachineIsNotBlamedOnTheApplication(t *testing.T) {
 	c := config(t, fileOf(t, "careful"), "reply-lost")
 	require.NoError(t, os.Mkdir(filepath.Join(c.Dir, "no-fault-1"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(c.Dir, "no-fault-1.1"), nil, 0o600)) // so the folder cannot be put aside
-	result, err := Run(t.Context(), c)
+	res, err := Run(t.Context(), c)
 	require.ErrorIs(t, err, application.ErrHarness)
 	require.NotErrorIs(t, err, ErrNotTestable)
-	require.Equal(t, verify.HarnessError, result.Verdict)
+	require.Equal(t, verify.HarnessError, res.Verdict)
 }

@@ -8,26 +8,26 @@ import (
 
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // Check repeats the verdict of the test that was saved in dir. The error wraps [os.ErrNotExist]
 // if dir holds no records.
-func Check(dir string) (reports.Application, error) {
+func Check(dir string) (result.Application, error) {
 	l, err := record.ReadLearned(dir)
 	if err != nil {
-		return reports.Application{}, err
+		return result.Application{}, err
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return reports.Application{}, err
+		return result.Application{}, err
 	}
 	var records []Record
 	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() }) {
 		switch r, err := record.ReadRecord(dir, e.Name()); {
 		case errors.Is(err, os.ErrNotExist):
 		case err != nil:
-			return reports.Application{}, err
+			return result.Application{}, err
 		case r.Fault == e.Name(): // not a run that was put aside and repeated
 			records = append(records, r)
 		}

@@ -14,9 +14,9 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/testns"
-	"mailproof/reports"
 )
 
 // withOwnNetwork runs the test again in a network of its own, and reports whether this is that run.
@@ -38,7 +38,7 @@ func withOwnNetwork(t *testing.T, env ...string) bool {
 }
 
 // tryContainers tests the compose file of testdata/shop.
-func tryContainers(t *testing.T, forgetful string, faults ...string) map[string]reports.ApplicationFault {
+func tryContainers(t *testing.T, forgetful string, faults ...string) map[string]result.Fault {
 	t.Helper()
 	dir, err := filepath.Abs("testdata/shop")
 	require.NoError(t, err)

@@ -35,6 +35,7 @@
 //   - facts turns a record into typed values: who was promised which email, and what was broken when.
 //   - content compares the links, codes, words and files of emails.
 //   - judge turns the facts into findings and a verdict.
+//   - result is the verdict with its findings, and testreport writes it as a page, Markdown, JUnit and JSON.
 //   - baseline reads and writes the findings that an application's maintainers accept.
 //
 // For the author of mailproof.yaml:
@@ -49,6 +50,6 @@
 //   - fixture has what its tests share.
 //   - enginetable and sdktable write the manual's tables of job queues and of the providers' SDKs.
 //
-// The command line is in cmd/mailproof, the pages of a result are in package reports, and the search for
+// The command line is in cmd/mailproof, and the search for
 // combinations of faults is in scenarios/search.
 package apptest

@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/application"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // tryTwin runs a [twin] with some faults. A silent connection is given 8 s, twice the twin's time limit.
-func tryTwin(t *testing.T, traits string, change func(*application.File), faults ...string) []reports.ApplicationFault {
+func tryTwin(t *testing.T, traits string, change func(*application.File), faults ...string) []result.Fault {
 	t.Helper()
 	self, err := os.Executable()
 	require.NoError(t, err)
@@ -35,10 +35,10 @@ func tryTwin(t *testing.T, traits string, change func(*application.File), faults
 	if strings.Contains(traits, "moves-on") { // within also ends the silence, and all other emails must arrive before that
 		c.Within = 40 * time.Second
 	}
-	result, err := Run(t.Context(), c)
+	res, err := Run(t.Context(), c)
 	require.NoError(t, err)
-	require.Len(t, result.Faults, len(faults), "%+v", result.Faults)
-	return result.Faults
+	require.Len(t, res.Faults, len(faults), "%+v", res.Faults)
+	return res.Faults
 }
 
 func TestLongNightlyEachEverydayFaultFindsItsDefect(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/apptest/snapshot"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // Jobs says how [RunJobs] runs faults side by side.
@@ -28,7 +28,7 @@ type Jobs struct {
 
 // Run runs the whole test in this process, one fault at a time. After an error, the result holds
 // the faults that were evaluated.
-func Run(ctx context.Context, c Config) (reports.Application, error) { return inProcess(c).run(ctx) }
+func Run(ctx context.Context, c Config) (result.Application, error) { return inProcess(c).run(ctx) }
 
 func inProcess(c Config) *schedule {
 	t := &schedule{Config: c, Jobs: Jobs{Most: 1, Say: c.Progress}}
@@ -40,7 +40,7 @@ func inProcess(c Config) *schedule {
 
 // RunJobs is [Run] with faults side by side. Each job is a copy of this program with the same
 // arguments, and has a network and services of its own: see [IsJob].
-func RunJobs(ctx context.Context, c Config, jobs Jobs) (reports.Application, error) {
+func RunJobs(ctx context.Context, c Config, jobs Jobs) (result.Application, error) {
 	return inJobs(c, jobs).run(ctx)
 }
 
@@ -78,30 +78,30 @@ type schedule struct {
 // tick is the time between two readings of the load, and so between the beginnings of two runs.
 const tick = 250 * time.Millisecond
 
-func (s *schedule) run(ctx context.Context) (result reports.Application, err error) {
+func (s *schedule) run(ctx context.Context) (res result.Application, err error) {
 	began := time.Now()
-	defer func() { result.Seconds = time.Since(began).Seconds() }()
-	result = reports.Application{Seed: s.Seed, Verdict: verify.HarnessError}
+	defer func() { res.Seconds = time.Since(began).Seconds() }()
+	res = result.Application{Seed: s.Seed, Verdict: verify.HarnessError}
 	chosen, err := choose(s.Only)
 	if err == nil {
 		chosen, err = offered(chosen, s.File, s.Only)
 	}
 	if err != nil {
-		return result, err
+		return res, err
 	}
 	if s.first, err = s.newRunner("services", false); err != nil {
-		return result, err
+		return res, err
 	}
 	defer func() {
 		if err = errors.Join(err, s.first.close()); err != nil && ctx.Err() == nil {
-			result.Verdict = verify.Worse(result.Verdict, verify.HarnessError)
-			result.Summary = strings.TrimSpace("The test ended with an error. " + result.Summary)
+			res.Verdict = verify.Worse(res.Verdict, verify.HarnessError)
+			res.Summary = strings.TrimSpace("The test ended with an error. " + res.Summary)
 		}
 	}()
 	s.Begin("no fault", "two runs, to learn which emails the application sends")
 	needed, err := s.learn(ctx, s.Most == 0 && s.countRuns(chosen) > 1)
 	if err != nil {
-		return result, err
+		return res, err
 	}
 	if s.quickTime != nil {
 		chosen, s.learned.Inapplicable = s.applicable(chosen, s.learned)
@@ -112,24 +112,24 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 		baseline = slices.Concat(baseline, judge.Baseline(s.learned, nil))
 	}
 	if err := s.judgeWith(baseline); err != nil {
-		return result, err
+		return res, err
 	}
-	result = judge.Conclude(s.learned, nil)
-	for _, finding := range result.Faults {
+	res = judge.Conclude(s.learned, nil)
+	for _, finding := range res.Faults {
 		s.Done(finding)
 	}
-	if judge.BlocksFaults(result) {
-		result.NotTested = append(result.NotTested, "any fault (first fix what is wrong without one)")
+	if judge.BlocksFaults(res) {
+		res.NotTested = append(res.NotTested, "any fault (first fix what is wrong without one)")
 		if s.interim != nil {
-			s.interim(Interim{Result: result, Last: true})
+			s.interim(Interim{Result: res, Last: true})
 		}
-		return result, nil
+		return res, nil
 	}
 	s.chosen = chosen
 	s.records = map[string]Record{}
 	s.repeats = map[string]*repeat{}
 	s.most = 1
-	s.failed = result.Verdict == verify.Fail
+	s.failed = res.Verdict == verify.Fail
 	if s.quickTime != nil {
 		faultFree := time.Duration(needed.seconds * float64(time.Second))
 		s.budget = &budget{end: began.Add(*s.quickTime), faultFree: faultFree, within: s.File.Within, baseline: s.Baseline, workload: s.File.Order == ""}
@@ -144,11 +144,11 @@ func (s *schedule) run(ctx context.Context) (result reports.Application, err err
 		s.learned.Notes = append(s.learned.Notes, s.quickNote())
 		err = record.Save(filepath.Join(s.Dir, record.LearnedFile), s.learned)
 	}
-	result = s.conclude(chosen)
+	res = s.conclude(chosen)
 	if ctx.Err() != nil {
-		result.Verdict, err = verify.Worse(result.Verdict, verify.Undecided), context.Cause(ctx)
+		res.Verdict, err = verify.Worse(res.Verdict, verify.Undecided), context.Cause(ctx)
 	}
-	return result, err
+	return res, err
 }
 
 // judgeWith saves the baseline with the evidence, so that [Check] agrees.
@@ -314,11 +314,11 @@ func (s *schedule) runAlone(ctx context.Context, f Fault) error {
 
 func (s *schedule) keep(f Fault, record Record) {
 	s.records[f.Name] = record
-	result := judge.Judge(s.learned, record)
-	if result.Verdict == verify.Fail {
+	res := judge.Judge(s.learned, record)
+	if res.Verdict == verify.Fail {
 		s.failed = true
 	}
-	s.Done(result)
+	s.Done(res)
 	s.reportInterim()
 }
 
@@ -335,7 +335,7 @@ func (s *schedule) reportInterim() {
 }
 
 // conclude judges the faults that have a record, in their usual order.
-func (s *schedule) conclude(faults []Fault) reports.Application {
+func (s *schedule) conclude(faults []Fault) result.Application {
 	var records []Record
 	var left []string
 	for _, f := range faults {
@@ -345,17 +345,17 @@ func (s *schedule) conclude(faults []Fault) reports.Application {
 			left = append(left, f.Name)
 		}
 	}
-	result := judge.Conclude(s.learned, records)
-	for i, f := range result.Faults {
+	res := judge.Conclude(s.learned, records)
+	for i, f := range res.Faults {
 		if planned := s.repeats[f.Name]; planned != nil && planned.alone {
-			result.Faults[i].Alone = planned.why
+			res.Faults[i].Alone = planned.why
 		}
 	}
-	result.Unfinished = left
+	res.Unfinished = left
 	if len(left) > 0 {
 		unfinished := fmt.Sprintf("%d of %d faults (the test ended early): %s", len(left), len(faults), strings.Join(left, ", "))
-		result.NotTested = append(result.NotTested, unfinished)
+		res.NotTested = append(res.NotTested, unfinished)
 	}
-	result.Jobs = s.most
-	return result
+	res.Jobs = s.most
+	return res
 }

@@ -13,8 +13,8 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // repeat is a fault that must run again, because other runs may have caused its result.
@@ -133,7 +133,7 @@ const longWait = 30 * time.Second
 // they can make a fault miss its moment, and emails miss the end of the wait. A duplicate, an
 // unexpected email and one that did not come with the clock moved forward are facts, which a second
 // run could hide. So is an email that never came in a long wait, for most of which its sender was not short of CPU.
-func doubt(f reports.ApplicationFault, ticks []pressure, within time.Duration) string {
+func doubt(f result.Fault, ticks []pressure, within time.Duration) string {
 	part, minShare := "the run", 0.2
 	counts := crowded
 	switch {
@@ -161,7 +161,7 @@ func doubt(f reports.ApplicationFault, ticks []pressure, within time.Duration) s
 
 // onlyAbsent reports whether emails have not arrived, and nothing else was too slow. An email that came late, or
 // an order that hung, may have lacked the CPU at any time.
-func onlyAbsent(f reports.ApplicationFault) bool {
+func onlyAbsent(f result.Fault) bool {
 	absent := f.Expected - f.Arrived
 	return absent > 0 && f.Lost+f.Late <= absent && f.OrdersHung == 0
 }

@@ -16,17 +16,16 @@ import (
 
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
 	"mailproof/internal/testwait"
-	"mailproof/reports"
 )
 
 func TestABusyMachineExplainsNoLossOfASenderThatHadTheCPU(t *testing.T) {
-	type result = reports.ApplicationFault
-	lost := result{Verdict: verify.Fail, Expected: 20, Arrived: 19, Lost: 1}
+	lost := result.Fault{Verdict: verify.Fail, Expected: 20, Arrived: 19, Lost: 1}
 	for name, c := range map[string]struct {
-		result  result
+		result  result.Fault
 		each    pressure
 		within  time.Duration
 		doubted bool
@@ -34,9 +33,9 @@ func TestABusyMachineExplainsNoLossOfASenderThatHadTheCPU(t *testing.T) {
 		"an idle sender":                  {lost, crowded, time.Minute, false},
 		"a sender that waits for the CPU": {lost, starved, time.Minute, true},
 		"a short wait":                    {lost, crowded, 5 * time.Second, true},
-		"a job that pending counts":       {result{Verdict: verify.Undecided, Expected: 20, Arrived: 19, Late: 1}, crowded, time.Minute, false},
-		"an email that came late":         {result{Verdict: verify.Fail, Expected: 20, Arrived: 20, Late: 1}, crowded, time.Minute, true},
-		"a fault without effect":          {result{Verdict: verify.Invalid}, crowded, time.Minute, true},
+		"a job that pending counts":       {result.Fault{Verdict: verify.Undecided, Expected: 20, Arrived: 19, Late: 1}, crowded, time.Minute, false},
+		"an email that came late":         {result.Fault{Verdict: verify.Fail, Expected: 20, Arrived: 20, Late: 1}, crowded, time.Minute, true},
+		"a fault without effect":          {result.Fault{Verdict: verify.Invalid}, crowded, time.Minute, true},
 	} {
 		ticks := slices.Repeat([]pressure{c.each}, int(c.within/tick))
 		require.Equal(t, c.doubted, doubt(c.result, ticks, c.within) != "", name)
@@ -98,7 +97,7 @@ func (l *losing) do(ctx context.Context, t task, _ func(string)) outcome {
 func (l *losing) close() error { return nil }
 
 // crowdedTest runs three faults that lose an email. If calmsDown, only their first runs fill the machine.
-func crowdedTest(t *testing.T, saved fixture.Saved, calmsDown bool, change func(*schedule)) (*losing, reports.Application) {
+func crowdedTest(t *testing.T, saved fixture.Saved, calmsDown bool, change func(*schedule)) (*losing, result.Application) {
 	t.Helper()
 	l := &losing{lost: saved.Records[0], tooMany: 3, beside: map[string][]int{}}
 	l.lost.Steps = nil // the clock was not moved
@@ -137,14 +136,14 @@ func TestRepeats(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, result := crowdedTest(t, saved, c.calmsDown, c.change)
+				l, res := crowdedTest(t, saved, c.calmsDown, c.change)
 				require.Equal(t, c.beside, l.beside["rejected-once"])
-				require.Equal(t, verify.Fail, result.Verdict)
+				require.Equal(t, verify.Fail, res.Verdict)
 				checked, err := Check(l.dir)
 				require.NoError(t, err)
-				for _, r := range []reports.Application{result, checked} {
+				for _, r := range []result.Application{res, checked} {
 					require.Len(t, r.Faults, 3)
-					marked := slices.DeleteFunc(r.Faults, func(f reports.ApplicationFault) bool { return f.Unconfirmed == "" })
+					marked := slices.DeleteFunc(r.Faults, func(f result.Fault) bool { return f.Unconfirmed == "" })
 					require.Len(t, marked, c.unconfirmed)
 				}
 			})

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
-	"mailproof/reports"
 )
 
 // pretended runners need a minute for each fault, and count what happens to them.
@@ -54,7 +54,7 @@ func (r pretendedRunner) close() error {
 
 func (p *pretended) schedule(t *testing.T, now func() load) *schedule {
 	return &schedule{
-		Config: Config{Dir: t.TempDir(), Begin: func(_, _ string) {}, Progress: func(string) {}, Done: func(reports.ApplicationFault) {}},
+		Config: Config{Dir: t.TempDir(), Begin: func(_, _ string) {}, Progress: func(string) {}, Done: func(result.Fault) {}},
 		Jobs:   Jobs{Say: func(string) {}}, load: now, first: pretendedRunner{p, false},
 		records: map[string]Record{}, repeats: map[string]*repeat{},
 		newRunner: func(_ string, beside bool) (runner, error) {
@@ -119,7 +119,7 @@ func TestFaultsRunByPriorityOrWithTheSlowestBesideTheQuickOnes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := new(pretended).schedule(t, quietMachine)
 			var ended []string
-			s.Done = func(f reports.ApplicationFault) { ended = append(ended, f.Name) }
+			s.Done = func(f result.Fault) { ended = append(ended, f.Name) }
 			chosen, err := choose(names)
 			require.NoError(t, err)
 			require.NoError(t, s.runFaults(t.Context(), chosen, jobs))
@@ -165,11 +165,11 @@ func TestAFaultWithAnErrorBesideOthersRunsAgainAlone(t *testing.T) {
 		s := p.schedule(t, quietMachine)
 		require.NoError(t, os.Mkdir(filepath.Join(s.Dir, p.failing), 0o755))
 		require.NoError(t, s.runFaults(t.Context(), faults, 3))
-		result := s.conclude(faults)
-		result.Faults = result.Faults[len(result.Faults)-len(faults):] // nothing was learned, which is a finding
-		require.Equal(t, p.failing, result.Faults[0].Name, "the order is the usual one")
-		require.Contains(t, result.Faults[0].Alone, "address already in use")
-		require.Empty(t, result.Faults[1].Alone)
+		res := s.conclude(faults)
+		res.Faults = res.Faults[len(res.Faults)-len(faults):] // nothing was learned, which is a finding
+		require.Equal(t, p.failing, res.Faults[0].Name, "the order is the usual one")
+		require.Contains(t, res.Faults[0].Alone, "address already in use")
+		require.Empty(t, res.Faults[1].Alone)
 		require.DirExists(t, filepath.Join(s.Dir, p.failing+".beside"))
 	})
 }
@@ -189,20 +189,19 @@ func TestAnInterruptionBeginsNothingAndEndsEachJob(t *testing.T) {
 }
 
 func TestOnlyWhatCrowdingCanCauseIsDoubted(t *testing.T) {
-	type result = reports.ApplicationFault
 	for name, c := range map[string]struct {
-		result  result
+		result  result.Fault
 		doubted bool
 	}{
-		"pass":                       {result{Verdict: verify.Pass}, false},
-		"a fault without effect":     {result{Verdict: verify.Invalid}, true},
-		"late":                       {result{Verdict: verify.Undecided, Late: 1}, true},
-		"not arrived in real time":   {result{Verdict: verify.Fail, Lost: 1}, true},
-		"lost, with the clock moved": {result{Verdict: verify.Fail, Lost: 1, ClockMoved: true}, false},
-		"refused for good":           {result{Verdict: verify.Fail, Lost: 1, Causes: []reports.ApplicationCause{{ID: "request-refused"}}}, false},
-		"a duplicate":                {result{Verdict: verify.Fail, Lost: 1, Avoidable: 1}, false},
-		"an unavoidable duplicate":   {result{Verdict: verify.Fail, Unavoidable: 1}, false},
-		"an unexpected email":        {result{Verdict: verify.Fail, Lost: 1, Unexpected: 1}, false},
+		"pass":                       {result.Fault{Verdict: verify.Pass}, false},
+		"a fault without effect":     {result.Fault{Verdict: verify.Invalid}, true},
+		"late":                       {result.Fault{Verdict: verify.Undecided, Late: 1}, true},
+		"not arrived in real time":   {result.Fault{Verdict: verify.Fail, Lost: 1}, true},
+		"lost, with the clock moved": {result.Fault{Verdict: verify.Fail, Lost: 1, ClockMoved: true}, false},
+		"refused for good":           {result.Fault{Verdict: verify.Fail, Lost: 1, Causes: []result.Cause{{ID: "request-refused"}}}, false},
+		"a duplicate":                {result.Fault{Verdict: verify.Fail, Lost: 1, Avoidable: 1}, false},
+		"an unavoidable duplicate":   {result.Fault{Verdict: verify.Fail, Unavoidable: 1}, false},
+		"an unexpected email":        {result.Fault{Verdict: verify.Fail, Lost: 1, Unexpected: 1}, false},
 	} {
 		busy, calm := slices.Repeat([]pressure{crowded}, 10), make([]pressure, 10)
 		require.Equal(t, c.doubted, doubt(c.result, slices.Concat(calm, busy), 10*tick) != "", name)

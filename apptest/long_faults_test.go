@@ -12,12 +12,12 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // tryQueue runs testdata/queue/app.py with one fault, which lasts for length at most if it is a long one.
-func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (reports.ApplicationFault, Record) {
+func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (result.Fault, Record) {
 	t.Helper()
 	app, err := filepath.Abs("testdata/queue/app.py")
 	require.NoError(t, err)
@@ -32,12 +32,12 @@ func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (
 	if fault == faults.StepReplyLost || fault == faults.StepFails {
 		c.Step = "order: Redis EXEC jobs"
 	}
-	result, err := Run(t.Context(), c)
+	res, err := Run(t.Context(), c)
 	require.NoError(t, err)
-	requireChecked(t, c.Dir, result)
+	requireChecked(t, c.Dir, res)
 	saved, err := record.ReadRecord(c.Dir, fault)
 	require.NoError(t, err)
-	return result.Faults[0], saved
+	return res.Faults[0], saved
 }
 
 func TestLongARetryIsTestedAfterALongOutage(t *testing.T) {

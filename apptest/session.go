@@ -15,8 +15,8 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/internal/sleep"
-	"mailproof/reports"
 )
 
 // Session runs one application with any number of schedules. Calls of Run may overlap.
@@ -40,7 +40,7 @@ type Session struct {
 
 // Tried is the run of a [Schedule].
 type Tried struct {
-	Result reports.ApplicationFault
+	Result result.Fault
 	// Broken names the checks that fail, the worst first.
 	Broken []string
 	// Chains says for each chain that was begun what it has done.
@@ -50,8 +50,8 @@ type Tried struct {
 
 // Names reports whether an email of this customer is a finding.
 func (t Tried) Names(customer string) bool {
-	return slices.ContainsFunc(t.Result.Causes, func(c reports.ApplicationCause) bool {
-		return slices.ContainsFunc(c.Emails, func(m reports.ApplicationMail) bool { return m.Recipient == customer })
+	return slices.ContainsFunc(t.Result.Causes, func(c result.Cause) bool {
+		return slices.ContainsFunc(c.Emails, func(m result.Mail) bool { return m.Recipient == customer })
 	})
 }
 
@@ -106,7 +106,7 @@ func (s *Session) Close() error {
 }
 
 // Run runs a schedule in a folder below that of the session. If other runs may have caused its result, it
-// runs it again alone, and says so in [reports.ApplicationFault.Alone].
+// runs it again alone, and says so in [result.Fault.Alone].
 func (s *Session) Run(ctx context.Context, plan Schedule, dir string) (Tried, error) {
 	name, err := filepath.Rel(s.schedule.Dir, dir)
 	if err != nil {
@@ -193,17 +193,17 @@ func (s *Session) Keep(t *Tried, name, command string) error {
 }
 
 // Conclude is the report of a session that shows these runs.
-func (s *Session) Conclude(kept ...Tried) reports.Application {
+func (s *Session) Conclude(kept ...Tried) result.Application {
 	var records []Record
 	for _, t := range kept {
 		records = append(records, t.record)
 	}
-	result := judge.Conclude(s.schedule.learned, records)
-	result.Jobs = s.Parallel
+	res := judge.Conclude(s.schedule.learned, records)
+	res.Jobs = s.Parallel
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	result.Summary = strings.TrimSpace(result.Summary + " " + judge.MissedAtFirst(s.missed, s.missedAgain, s.crowded))
-	return result
+	res.Summary = strings.TrimSpace(res.Summary + " " + judge.MissedAtFirst(s.missed, s.missedAgain, s.crowded))
+	return res
 }
 
 // doubted says why a run beside others must be repeated alone, "" if it need not.

@@ -39,9 +39,9 @@ func writeGateFile(dir string, s summary.Run) error {
 			c, append([]string{}, c.Variants...), append([]string{}, c.Evidence...), append([]verify.Finding{}, c.Findings...),
 		})
 	}
-	body, err := indented(file)
+	body, err := IndentedJSON(file)
 	if err == nil {
-		err = replaceFile(filepath.Join(dir, "gate.json"), body)
+		err = ReplaceFile(filepath.Join(dir, "gate.json"), body)
 	}
 	if err != nil {
 		return fmt.Errorf("report gate.json: %w", err)

@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
+	"mailproof/reports/junit"
 )
 
 func aGate() summary.Gate {
@@ -56,7 +57,7 @@ func TestTheGateIsWrittenForMachinesAndForPeople(t *testing.T) {
 	require.Contains(t, md, "Run it again: `mailproof gate --only AC3 --seed 7`")
 	require.Contains(t, read(t, dir, "index.html"), "1 of 4 criteria passed")
 
-	var suites junitSuites
+	var suites junit.Suites
 	require.NoError(t, xml.Unmarshal([]byte(read(t, dir, "junit.xml")), &suites))
 	require.Equal(t, []int{4, 1, 1, 1}, []int{suites.Tests, suites.Failures, suites.Errors, suites.Skipped})
 	cases := suites.Suites[0].Cases

@@ -1,91 +1,17 @@
 package reports
 
 import (
-	"encoding/xml"
 	"fmt"
 	"strings"
 
 	"mailproof/harness/summary"
-	"mailproof/harness/verify"
 	"mailproof/internal/visible"
+	"mailproof/reports/junit"
 )
-
-type junitSuites struct {
-	XMLName xml.Name `xml:"testsuites"`
-	Name    string   `xml:"name,attr"`
-	junitCounts
-	Suites []junitSuite `xml:"testsuite"`
-}
-
-type junitSuite struct {
-	Name string `xml:"name,attr"`
-	junitCounts
-	Cases []junitCase `xml:"testcase"`
-}
-
-type junitCounts struct {
-	Tests    int    `xml:"tests,attr"`
-	Failures int    `xml:"failures,attr"`
-	Errors   int    `xml:"errors,attr"`
-	Skipped  int    `xml:"skipped,attr"`
-	Time     string `xml:"time,attr"`
-}
-
-type junitCase struct {
-	Name    string      `xml:"name,attr"`
-	Class   string      `xml:"classname,attr"`
-	Time    string      `xml:"time,attr"`
-	Failure *junitFault `xml:"failure,omitempty"`
-	Error   *junitFault `xml:"error,omitempty"`
-	Skipped *junitFault `xml:"skipped,omitempty"`
-	Out     string      `xml:"system-out,omitempty"`
-}
-
-type junitFault struct {
-	Message string `xml:"message,attr"`
-	Text    string `xml:",chardata"`
-}
-
-// add puts a case into the suite. Only fail is a failure. Invalid, undecided and harness-error
-// are errors, so that a dashboard keeps them apart.
-func (s *junitSuite) add(c junitCase, v verify.Verdict, detail *junitFault) {
-	if !strings.HasPrefix(detail.Text, detail.Message) { // GitLab shows only the text
-		detail.Text = detail.Message + "\n" + detail.Text
-	}
-	switch v {
-	case verify.Pass:
-	case verify.SkippedRun:
-		c.Skipped = detail
-		s.Skipped++
-	case verify.Fail:
-		c.Failure = detail
-		s.Failures++
-	default:
-		c.Error = detail
-		s.Errors++
-	}
-	s.Tests++
-	s.Cases = append(s.Cases, c)
-}
-
-func (all *junitSuites) include(s junitSuite) {
-	all.Suites = append(all.Suites, s)
-	all.Tests += s.Tests
-	all.Failures += s.Failures
-	all.Errors += s.Errors
-	all.Skipped += s.Skipped
-}
-
-func (all *junitSuites) marshal() ([]byte, error) {
-	body, err := xml.MarshalIndent(all, "", "  ")
-	return append([]byte(xml.Header), append(body, '\n')...), err
-}
-
-func junitTime(seconds float64) string { return fmt.Sprintf("%.3f", seconds) }
 
 // junitReport has a suite per scenario and a case per policy, and one for the criteria.
 func junitReport(s summary.Run) ([]byte, error) {
-	var suites []junitSuite
+	var suites []junit.Suite
 	var seconds []float64
 	index := map[string]int{}
 	for _, sc := range s.Scenarios {
@@ -93,29 +19,29 @@ func junitReport(s summary.Run) ([]byte, error) {
 		if !seen {
 			i = len(suites)
 			index[sc.Name] = i
-			suites, seconds = append(suites, junitSuite{Name: sc.Name}), append(seconds, 0)
+			suites, seconds = append(suites, junit.Suite{Name: sc.Name}), append(seconds, 0)
 		}
-		suites[i].add(junitCase{
-			Name: sc.Name + "/" + sc.Policy, Class: "mailproof." + sc.Name, Time: junitTime(sc.Seconds), Out: visible.Text(FirstRun(sc)),
+		suites[i].Add(junit.Case{
+			Name: sc.Name + "/" + sc.Policy, Class: "mailproof." + sc.Name, Time: junit.Time(sc.Seconds), Out: visible.Text(FirstRun(sc)),
 		}, sc.Verdict, junitDetail(sc))
 		seconds[i] += sc.Seconds
 	}
-	all := junitSuites{Name: "mailproof chaos", junitCounts: junitCounts{Time: junitTime(s.Seconds)}}
+	all := junit.Suites{Name: "mailproof chaos", Counts: junit.Counts{Time: junit.Time(s.Seconds)}}
 	if s.Gate != nil {
-		all.include(gateSuite(*s.Gate))
+		all.Include(gateSuite(*s.Gate))
 	}
 	for i, suite := range suites {
-		suite.Time = junitTime(seconds[i])
-		all.include(suite)
+		suite.Time = junit.Time(seconds[i])
+		all.Include(suite)
 	}
 	if s.Search != nil {
-		all.include(searchSuite(s.Search))
+		all.Include(searchSuite(s.Search))
 	}
-	return all.marshal()
+	return all.Marshal()
 }
 
-func junitDetail(sc summary.Scenario) *junitFault {
-	d := &junitFault{Message: string(sc.Verdict)}
+func junitDetail(sc summary.Scenario) *junit.Detail {
+	d := &junit.Detail{Message: string(sc.Verdict)}
 	var b strings.Builder
 	for i, f := range firstFindings(sc.Findings) {
 		if i == 0 {
@@ -132,16 +58,16 @@ func junitDetail(sc summary.Scenario) *junitFault {
 	return d
 }
 
-func gateSuite(g summary.Gate) junitSuite {
-	suite := junitSuite{Name: "acceptance"}
+func gateSuite(g summary.Gate) junit.Suite {
+	suite := junit.Suite{Name: "acceptance"}
 	seconds := 0.0
 	for _, c := range g.Criteria {
 		seconds += c.Seconds
-		suite.add(junitCase{
-			Name: c.ID + ": " + visible.Text(c.Text), Class: "mailproof.gate", Time: junitTime(c.Seconds), Out: criterionOut(c),
+		suite.Add(junit.Case{
+			Name: c.ID + ": " + visible.Text(c.Text), Class: "mailproof.gate", Time: junit.Time(c.Seconds), Out: criterionOut(c),
 		}, c.Verdict, criterionDetail(c))
 	}
-	suite.Time = junitTime(seconds)
+	suite.Time = junit.Time(seconds)
 	return suite
 }
 
@@ -159,13 +85,13 @@ func criterionOut(c summary.Criterion) string {
 	return visible.Text(b.String())
 }
 
-func criterionDetail(c summary.Criterion) *junitFault {
+func criterionDetail(c summary.Criterion) *junit.Detail {
 	var b strings.Builder
 	for _, f := range firstFindings(c.Findings) {
 		fmt.Fprintf(&b, "%s %s %s: %s\n", f.Verdict, f.Invariant, f.Key, f.Text)
 	}
 	fmt.Fprintf(&b, "run it again: %s\n", c.Command)
-	return &junitFault{
+	return &junit.Detail{
 		Message: visible.Text(fmt.Sprintf("%s: %s", c.Verdict, oneLine(c.Reason))), Text: visible.Text(b.String()),
 	}
 }

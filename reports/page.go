@@ -92,7 +92,7 @@ func serviceLogs(run, folder string) (logs []string) {
 	if folder == "" {
 		return nil
 	}
-	for _, name := range logsIn(os.DirFS(filepath.Join(run, folder)), ".") {
+	for _, name := range LogsIn(os.DirFS(filepath.Join(run, folder)), ".") {
 		logs = append(logs, path.Join(folder, name))
 	}
 	return logs

@@ -17,6 +17,7 @@ import (
 	"mailproof/harness/infra"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
+	"mailproof/reports/junit"
 )
 
 // red is a run with everything in it that a report can show.
@@ -133,7 +134,7 @@ func TestSummaryHasTheAgreedShape(t *testing.T) {
 
 func TestJUnitIsWellFormedAndKeepsFailuresAndErrorsApart(t *testing.T) {
 	body := read(t, write(t, red()), "junit.xml")
-	var got junitSuites
+	var got junit.Suites
 	require.NoError(t, xml.Unmarshal([]byte(body), &got))
 	require.Equal(t, 3, got.Tests)
 	require.Equal(t, 1, got.Failures)

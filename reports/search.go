@@ -7,6 +7,7 @@ import (
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
+	"mailproof/reports/junit"
 )
 
 // searchTargets says how many runs each target had, if monolithd had any.
@@ -100,9 +101,9 @@ func markdownSearch(b *strings.Builder, s *summary.Search) {
 	}
 }
 
-func searchSuite(s *summary.Search) junitSuite {
-	suite := junitSuite{Name: "search", junitCounts: junitCounts{Time: junitTime(s.Seconds)}}
-	detail := &junitFault{Message: visible.Text(string(s.Verdict) + ": " + SearchLine(s)), Text: visible.Text(s.Story + s.Command)}
-	suite.add(junitCase{Name: "search", Class: "mailproof.search", Time: suite.Time, Out: visible.Text(SearchLine(s))}, s.Verdict, detail)
+func searchSuite(s *summary.Search) junit.Suite {
+	suite := junit.Suite{Name: "search", Counts: junit.Counts{Time: junit.Time(s.Seconds)}}
+	detail := &junit.Detail{Message: visible.Text(string(s.Verdict) + ": " + SearchLine(s)), Text: visible.Text(s.Story + s.Command)}
+	suite.Add(junit.Case{Name: "search", Class: "mailproof.search", Time: suite.Time, Out: visible.Text(SearchLine(s))}, s.Verdict, detail)
 	return suite
 }

@@ -3,12 +3,9 @@
 package reports
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,7 +36,7 @@ func Write(dir string, s summary.Run) error {
 	for _, f := range files {
 		body, err := f.make(s)
 		if err == nil {
-			err = replaceFile(filepath.Join(dir, f.name), body)
+			err = ReplaceFile(filepath.Join(dir, f.name), body)
 		}
 		if err != nil {
 			return fmt.Errorf("report %s: %w", f.name, err)
@@ -48,31 +45,7 @@ func Write(dir string, s summary.Run) error {
 	return writeGateFile(dir, s)
 }
 
-// replaceFile writes beside the target and renames, so that a reader never sees
-// half a report.
-func replaceFile(path string, body []byte) error {
-	tmp := path + ".tmp"
-	err := os.WriteFile(tmp, body, 0o644)
-	if err == nil {
-		err = os.Rename(tmp, path)
-	}
-	if err != nil {
-		_ = os.Remove(tmp) // half a file on a full disk is in the way
-	}
-	return err
-}
-
-func jsonReport(s summary.Run) ([]byte, error) { return indented(whole(s)) }
-
-// indented is JSON for people too: "<" stays "<".
-func indented(v any) ([]byte, error) {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	enc.SetIndent("", "  ")
-	err := enc.Encode(v)
-	return b.Bytes(), err
-}
+func jsonReport(s summary.Run) ([]byte, error) { return IndentedJSON(whole(s)) }
 
 // whole replaces nil lists by empty ones, so that the JSON has no null.
 func whole(s summary.Run) summary.Run {

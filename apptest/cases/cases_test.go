@@ -22,8 +22,8 @@ import (
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // "make cases" sets these flags, and installs what the cases need. "make cases CASES=NAME ARGS=-update" saves a case's records.
@@ -319,13 +319,13 @@ func TestCases(t *testing.T) {
 				if *update && c.prefix == "" {
 					saveCase(t, path, s)
 				}
-				result := judge.Conclude(s.Learned, s.Records)
-				require.Len(t, result.Faults, len(want), "%+v", result)
-				for _, f := range result.Faults {
+				res := judge.Conclude(s.Learned, s.Records)
+				require.Len(t, res.Faults, len(want), "%+v", res)
+				for _, f := range res.Faults {
 					require.Regexp(t, "^"+want[f.Name]+"$", fixture.Counts(f), "%s: %s", f.Name, f.Said())
 				}
-				require.Equal(t, c.verdict, result.Verdict)
-				require.Contains(t, fmt.Sprint(result), c.says)
+				require.Equal(t, c.verdict, res.Verdict)
+				require.Contains(t, fmt.Sprint(res), c.says)
 			})
 		}
 	}
@@ -355,12 +355,12 @@ func runCase(t *testing.T, file string, fixed bool, seed int, only []string) (s 
 	said, _ := cmd.CombinedOutput() // the exit code is compared below
 	t.Logf("%s", said)
 	dir := filepath.Join(out, "latest")
-	result, err := apptest.Check(dir)
+	res, err := apptest.Check(dir)
 	require.NoError(t, err)
-	require.Equal(t, result.Verdict.ExitCode(), cmd.ProcessState.ExitCode())
+	require.Equal(t, res.Verdict.ExitCode(), cmd.ProcessState.ExitCode())
 	s.Learned, err = record.ReadLearned(dir)
 	require.NoError(t, err)
-	for _, f := range result.Faults {
+	for _, f := range res.Faults {
 		if f.Name != facts.NoFault && f.Name != facts.SingleOrder {
 			r, err := record.ReadRecord(dir, f.Name)
 			require.NoError(t, err)
@@ -412,7 +412,7 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 }
 
 // containerCase returns the result of the shop in containers. Like the other cases, it is run only with -mailproof.
-func containerCase(t *testing.T, name string, fixed bool, only ...string) reports.Application {
+func containerCase(t *testing.T, name string, fixed bool, only ...string) result.Application {
 	t.Helper()
 	path := filepath.Join(savedRecords, name+".json.gz")
 	var s fixture.Saved
@@ -430,13 +430,13 @@ func containerCase(t *testing.T, name string, fixed bool, only ...string) report
 }
 
 func TestTheGapBetweenTwoContainersIsFound(t *testing.T) {
-	result := containerCase(t, "containers", false, "killed-before-step")
-	require.Equal(t, verify.Fail, result.Verdict)
-	require.Contains(t, fmt.Sprint(result), "web-1 is killed between COMMIT")
+	res := containerCase(t, "containers", false, "killed-before-step")
+	require.Equal(t, verify.Fail, res.Verdict)
+	require.Contains(t, fmt.Sprint(res), "web-1 is killed between COMMIT")
 }
 
 func TestAnOutboxOutlastsTheContainersOfItsServers(t *testing.T) {
-	result := containerCase(t, "containers-fixed", true, "service-restarted", "service-unreachable", "service-paused")
-	require.Equal(t, verify.Pass, result.Verdict)
-	require.Regexp(t, `db( +(ok|twice)){3}\nqueue( +(ok|twice)){3}`, result.CrashTables()[0].String())
+	res := containerCase(t, "containers-fixed", true, "service-restarted", "service-unreachable", "service-paused")
+	require.Equal(t, verify.Pass, res.Verdict)
+	require.Regexp(t, `db( +(ok|twice)){3}\nqueue( +(ok|twice)){3}`, res.CrashTables()[0].String())
 }

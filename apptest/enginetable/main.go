@@ -21,8 +21,8 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 func main() {
@@ -35,7 +35,7 @@ func main() {
 // columns of the table, each with its faults.
 var columns = []struct {
 	title  string
-	cell   func(runs []reports.Application, names []string) string
+	cell   func(runs []result.Application, names []string) string
 	faults []string
 }{
 	{"the order's gap", gap, []string{faults.KilledBeforeStep}},
@@ -61,19 +61,19 @@ func run(folders []string) error {
 		fmt.Println(strings.Join(all, ","))
 		return nil
 	}
-	results := map[string][]reports.Application{}
+	results := map[string][]result.Application{}
 	for _, folder := range folders {
 		files, err := filepath.Glob(filepath.Join(folder, "*", "latest", "summary.json"))
 		if err != nil {
 			return err
 		}
 		for _, file := range files {
-			result, err := read(file)
+			res, err := read(file)
 			if err != nil {
 				return err
 			}
 			engine := filepath.Base(filepath.Dir(filepath.Dir(file)))
-			results[engine] = append(results[engine], result)
+			results[engine] = append(results[engine], res)
 		}
 	}
 	head, line := "| example |", "|---|"
@@ -97,36 +97,36 @@ func run(folders []string) error {
 
 // read returns a summary without the lost emails of orders that failed: the queue never had those,
 // and only the column of the gap shows them. In this table, all that the queue still has is late.
-func read(file string) (result reports.Application, err error) {
-	if err := decode(file, &result); err != nil {
-		return result, err
+func read(file string) (res result.Application, err error) {
+	if err := decode(file, &res); err != nil {
+		return res, err
 	}
-	for i, f := range result.Faults {
+	for i, f := range res.Faults {
 		waiting := min(f.Late, max(0, f.Expected-f.Arrived-f.Lost))
 		if f.DelayedSeconds > soon { // Late has the delayed emails too, if they arrived after within
-			result.Faults[i].Late = max(f.Late, waiting+f.Delayed)
+			res.Faults[i].Late = max(f.Late, waiting+f.Delayed)
 		}
 		if f.Lost == 0 || f.Name == facts.NoFault {
 			continue
 		}
 		var saved apptest.Record
 		if err := decode(filepath.Join(filepath.Dir(file), f.Name, "record.json"), &saved); err != nil {
-			return result, err
+			return res, err
 		}
 		for _, m := range f.Emails {
 			failed := slices.ContainsFunc(saved.Orders, func(o record.Order) bool { return o.Email == m.Recipient && o.Failed != "" })
-			if failed && m.What == reports.MailNotArrived {
+			if failed && m.What == result.MailNotArrived {
 				f.Lost--
 			}
 		}
 		if saved.Pending != nil {
 			queued := max(0, min(f.Lost, *saved.Pending-waiting))
 			f.Lost -= queued
-			result.Faults[i].Late += queued
+			res.Faults[i].Late += queued
 		}
-		result.Faults[i].Lost = max(0, f.Lost)
+		res.Faults[i].Lost = max(0, f.Lost)
 	}
-	return result, nil
+	return res, nil
 }
 
 func decode(file string, into any) error {
@@ -145,13 +145,13 @@ var storesOrder = regexp.MustCompile(`INSERT (orders|bookings)\b`)
 
 // gap says what became of the emails when the steps of the process that takes the order were broken.
 // If that process also sends, its steps count up to the email.
-func gap(runs []reports.Application, names []string) string {
+func gap(runs []result.Application, names []string) string {
 	words := map[string]string{
-		reports.CaseMissing: "lost", reports.CaseUnexpected: "sent without an order", reports.CaseAvoidable: "twice", reports.CaseUndecided: "undecided",
+		result.CaseMissing: "lost", result.CaseUnexpected: "sent without an order", result.CaseAvoidable: "twice", result.CaseUndecided: "undecided",
 	}
 	found, complete := map[string]bool{}, true
 	for _, r := range runs {
-		first := slices.IndexFunc(r.Steps, func(s reports.ApplicationCrashRow) bool { return storesOrder.MatchString(s.Name + " " + s.Detail) })
+		first := slices.IndexFunc(r.Steps, func(s result.CrashRow) bool { return storesOrder.MatchString(s.Name + " " + s.Detail) })
 		if first < 0 {
 			complete = false
 			continue
@@ -163,8 +163,8 @@ func gap(runs []reports.Application, names []string) string {
 			if step.Service == faults.TheMailServer {
 				break
 			}
-			cells := slices.DeleteFunc(slices.Clone(step.Cells), func(c reports.ApplicationCase) bool {
-				return c.Result == reports.CaseUntried || !slices.Contains(names, c.Fault)
+			cells := slices.DeleteFunc(slices.Clone(step.Cells), func(c result.Case) bool {
+				return c.Result == result.CaseUntried || !slices.Contains(names, c.Fault)
 			})
 			complete = complete && len(cells) == len(names)
 			for _, c := range cells {
@@ -181,11 +181,11 @@ func gap(runs []reports.Application, names []string) string {
 }
 
 // cell says what customers received in the worst of the faults.
-func cell(runs []reports.Application, names []string) string {
+func cell(runs []result.Application, names []string) string {
 	var lost, late, twice, again span
 	evaluated := false
 	for _, r := range runs {
-		var worst reports.ApplicationFault
+		var worst result.Fault
 		for _, f := range r.Faults {
 			if !slices.Contains(names, f.Name) || f.Verdict == verify.SkippedRun {
 				continue

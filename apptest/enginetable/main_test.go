@@ -11,24 +11,24 @@ import (
 	"mailproof/apptest"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 func TestGapIsOnlyThatOfTheProcessThatTakesTheOrder(t *testing.T) {
-	step := func(process, result string) reports.ApplicationCrashRow {
+	step := func(process, res string) result.CrashRow {
 		name := map[string]string{"web": "INSERT orders", "worker": "UPDATE jobs"}[process]
-		return reports.ApplicationCrashRow{Process: process, Name: name, Cells: []reports.ApplicationCase{{Fault: faults.KilledBeforeStep, Result: result}}}
+		return result.CrashRow{Process: process, Name: name, Cells: []result.Case{{Fault: faults.KilledBeforeStep, Result: res}}}
 	}
-	for want, steps := range map[string][]reports.ApplicationCrashRow{
-		"✓":             {step("worker", reports.CaseMissing), step("web", reports.CaseSafe)},
-		"**lost**":      {step("web", reports.CaseSafe), step("worker", reports.CaseSafe), step("web", reports.CaseMissing)},
-		"**undecided**": {step("web", reports.CaseUndecided)},
-		unknown:         {step("web", reports.CaseSafe), step("web", reports.CaseUntried), step("worker", reports.CaseSafe)},
+	for want, steps := range map[string][]result.CrashRow{
+		"✓":             {step("worker", result.CaseMissing), step("web", result.CaseSafe)},
+		"**lost**":      {step("web", result.CaseSafe), step("worker", result.CaseSafe), step("web", result.CaseMissing)},
+		"**undecided**": {step("web", result.CaseUndecided)},
+		unknown:         {step("web", result.CaseSafe), step("web", result.CaseUntried), step("worker", result.CaseSafe)},
 	} {
-		require.Equal(t, want, gap([]reports.Application{{Steps: steps}}, []string{faults.KilledBeforeStep}))
+		require.Equal(t, want, gap([]result.Application{{Steps: steps}}, []string{faults.KilledBeforeStep}))
 	}
-	require.Equal(t, unknown, gap([]reports.Application{{}}, []string{faults.KilledBeforeStep}))
+	require.Equal(t, unknown, gap([]result.Application{{}}, []string{faults.KilledBeforeStep}))
 }
 
 func TestQueueIsNotBlamedForAnOrderThatFailed(t *testing.T) {
@@ -42,33 +42,33 @@ func TestQueueIsNotBlamedForAnOrderThatFailed(t *testing.T) {
 		return file
 	}
 	save("service-restarted/record.json", apptest.Record{Orders: []record.Order{{Email: "a"}, {Email: "b", Failed: "500"}}})
-	result, err := read(save("summary.json", reports.Application{Faults: []reports.ApplicationFault{{
+	res, err := read(save("summary.json", result.Application{Faults: []result.Fault{{
 		Name: faults.ServiceRestarted, Verdict: verify.Fail, Lost: 2, OrdersFailed: 1,
-		Emails: []reports.ApplicationMail{{Recipient: "a", What: reports.MailNotArrived}, {Recipient: "b", What: reports.MailNotArrived}},
+		Emails: []result.Mail{{Recipient: "a", What: result.MailNotArrived}, {Recipient: "b", What: result.MailNotArrived}},
 	}}}))
 	require.NoError(t, err)
-	require.Equal(t, "**1 lost**", cell([]reports.Application{result}, []string{faults.ServiceRestarted}))
+	require.Equal(t, "**1 lost**", cell([]result.Application{res}, []string{faults.ServiceRestarted}))
 
 	save("service-restarted/record.json", apptest.Record{Pending: new(2)})
-	result, err = read(filepath.Join(dir, "summary.json"))
+	res, err = read(filepath.Join(dir, "summary.json"))
 	require.NoError(t, err)
-	require.Equal(t, "**2 late**", cell([]reports.Application{result}, []string{faults.ServiceRestarted}))
+	require.Equal(t, "**2 late**", cell([]result.Application{res}, []string{faults.ServiceRestarted}))
 }
 
 func TestEachLateEmailCountsOnce(t *testing.T) {
-	for want, f := range map[string]reports.ApplicationFault{
+	for want, f := range map[string]result.Fault{
 		"**8 late**": {Arrived: 20, Late: 8, Delayed: 8, DelayedSeconds: 3600}, // after within, and after a clock step
 		"**3 late**": {Arrived: 20, Delayed: 3, DelayedSeconds: 3600},
 		"**5 late**": {Arrived: 18, Late: 2, Delayed: 3, DelayedSeconds: 3600}, // two are still queued
 		"✓":          {Arrived: 20, Delayed: 3, DelayedSeconds: 30},
 	} {
 		f.Name, f.Expected = faults.ServiceRestarted, 20
-		data, err := json.Marshal(reports.Application{Faults: []reports.ApplicationFault{f}})
+		data, err := json.Marshal(result.Application{Faults: []result.Fault{f}})
 		require.NoError(t, err)
 		file := filepath.Join(t.TempDir(), "summary.json")
 		require.NoError(t, os.WriteFile(file, data, 0o666))
-		result, err := read(file)
+		res, err := read(file)
 		require.NoError(t, err)
-		require.Equal(t, want, cell([]reports.Application{result}, []string{f.Name}))
+		require.Equal(t, want, cell([]result.Application{res}, []string{f.Name}))
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 func TestASeedDrawsOneValidFileAndAllDefectsOccur(t *testing.T) {
@@ -45,9 +45,9 @@ func kinds(all []mistake) []string {
 
 func TestVerdictsAreComparedWithWhatWasPlanted(t *testing.T) {
 	lossy := shop{defect: defect{faults: []string{"stopped"}, loses: true}}
-	lost := reports.ApplicationFault{Name: "stopped", Verdict: verify.Fail, Lost: 1}
-	repeated := reports.ApplicationFault{Name: "stopped", Verdict: verify.Fail, Avoidable: 1}
-	undecided := reports.ApplicationFault{Name: "stopped", Verdict: verify.Undecided, Lost: 1}
+	lost := result.Fault{Name: "stopped", Verdict: verify.Fail, Lost: 1}
+	repeated := result.Fault{Name: "stopped", Verdict: verify.Fail, Avoidable: 1}
+	undecided := result.Fault{Name: "stopped", Verdict: verify.Undecided, Lost: 1}
 	require.Empty(t, checkVerdict(lossy, lost))
 	require.Empty(t, checkVerdict(shop{}, undecided))
 	require.Equal(t, []string{falseFail}, kinds(checkVerdict(shop{}, lost)))
@@ -58,8 +58,8 @@ func TestVerdictsAreComparedWithWhatWasPlanted(t *testing.T) {
 func TestEachFindingMustBeTrueOfWhatWasPlanted(t *testing.T) {
 	s := shop{defect: defect{faults: []string{"overlap"}, ids: []string{"two-senders"}}}
 	check := func(ids ...string) []string {
-		causes := facts.Map(ids, func(id string) reports.ApplicationCause { return reports.ApplicationCause{ID: id} })
-		return kinds(checkVerdict(s, reports.ApplicationFault{Name: "overlap", Verdict: verify.Fail, Avoidable: 2, Causes: causes}))
+		causes := facts.Map(ids, func(id string) result.Cause { return result.Cause{ID: id} })
+		return kinds(checkVerdict(s, result.Fault{Name: "overlap", Verdict: verify.Fail, Avoidable: 2, Causes: causes}))
 	}
 	require.Empty(t, check("two-senders", "duplicate-unexplained"))
 	require.Equal(t, []string{wrongID}, check("two-senders", "batch-repeated"))
@@ -88,10 +88,10 @@ func killedOnce(t *testing.T) *comparison {
 			Orders: []record.Order{{Email: to}},
 			Rows:   []facts.Attempt{{Recipient: to, From: second, To: 2 * second}, {Recipient: to, From: 11 * second, To: 12 * second}},
 		},
-		result: reports.ApplicationFault{Arrived: 1, Unavoidable: 1, Emails: []reports.ApplicationMail{{
-			Recipient: to, What: reports.MailUnavoidable, Moments: []reports.ApplicationMoment{
-				{Kind: reports.MomentStored, Sender: "worker, connection 1"},
-				{Kind: reports.MomentStored, Sender: "worker (start 2), connection 2", Seconds: 10},
+		result: result.Fault{Arrived: 1, Unavoidable: 1, Emails: []result.Mail{{
+			Recipient: to, What: result.MailUnavoidable, Moments: []result.Moment{
+				{Kind: result.MomentStored, Sender: "worker, connection 1"},
+				{Kind: result.MomentStored, Sender: "worker (start 2), connection 2", Seconds: 10},
 			},
 		}}},
 	}
@@ -99,14 +99,14 @@ func killedOnce(t *testing.T) *comparison {
 
 func TestAResultMustAgreeWithTheLog(t *testing.T) {
 	require.Empty(t, killedOnce(t).check())
-	for name, falsify := range map[string]func(*reports.ApplicationFault){
-		"arrived":    func(f *reports.ApplicationFault) { f.Arrived = 0 },
-		"missing":    func(f *reports.ApplicationFault) { f.Lost = 1 },
-		"duplicates": func(f *reports.ApplicationFault) { f.Avoidable = 1 },
-		"outcome":    func(f *reports.ApplicationFault) { f.Emails[0].What = reports.MailNotArrived },
-		"copies":     func(f *reports.ApplicationFault) { f.Emails[0].Moments = nil },
-		"time":       func(f *reports.ApplicationFault) { f.Emails[0].Moments[1].Seconds = 5 },
-		"process":    func(f *reports.ApplicationFault) { f.Emails[0].Moments[1].Sender = "worker, connection 2" },
+	for name, falsify := range map[string]func(*result.Fault){
+		"arrived":    func(f *result.Fault) { f.Arrived = 0 },
+		"missing":    func(f *result.Fault) { f.Lost = 1 },
+		"duplicates": func(f *result.Fault) { f.Avoidable = 1 },
+		"outcome":    func(f *result.Fault) { f.Emails[0].What = result.MailNotArrived },
+		"copies":     func(f *result.Fault) { f.Emails[0].Moments = nil },
+		"time":       func(f *result.Fault) { f.Emails[0].Moments[1].Seconds = 5 },
+		"process":    func(f *result.Fault) { f.Emails[0].Moments[1].Sender = "worker, connection 2" },
 	} {
 		c := killedOnce(t)
 		falsify(&c.result)

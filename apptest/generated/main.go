@@ -30,9 +30,9 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 //go:embed shop.py
@@ -109,7 +109,7 @@ func try(ctx context.Context, seed uint64, counts tally) bool {
 	}
 	fmt.Printf("seed %d: %s, pending: %t, busy cores: %t\n", seed, s.switches(), s.pending, s.busy)
 	dir := filepath.Join(*out, strconv.FormatUint(seed, 10))
-	result, err := test(ctx, s, seed, dir)
+	res, err := test(ctx, s, seed, dir)
 	if ctx.Err() != nil {
 		return true
 	}
@@ -119,7 +119,7 @@ func try(ctx context.Context, seed uint64, counts tally) bool {
 		mistakes = append(mistakes, mistake{notRun, err.Error()})
 	}
 	undecided := false
-	for _, f := range result.Faults {
+	for _, f := range res.Faults {
 		fmt.Printf("  %-22s %-9s %3.0f s\n", f.Name, f.Verdict, f.Seconds)
 		counts["faults: "+string(f.Verdict)]++
 		undecided = undecided || f.Verdict == verify.Undecided || f.Verdict == verify.Invalid
@@ -138,12 +138,12 @@ func try(ctx context.Context, seed uint64, counts tally) bool {
 }
 
 // test writes a shop into dir, and runs mailproof there.
-func test(ctx context.Context, s shop, seed uint64, dir string) (result reports.Application, err error) {
+func test(ctx context.Context, s shop, seed uint64, dir string) (res result.Application, err error) {
 	file := filepath.Join(dir, "shop", "mailproof.yaml")
 	err = errors.Join(os.RemoveAll(dir), os.MkdirAll(filepath.Dir(file), 0o755),
 		os.WriteFile(file, []byte(s.file()), 0o644), os.WriteFile(filepath.Join(dir, "shop", "shop.py"), program, 0o644))
 	if err != nil {
-		return result, err
+		return res, err
 	}
 	if s.busy {
 		loading, stop := context.WithCancel(ctx)
@@ -155,19 +155,19 @@ func test(ctx context.Context, s shop, seed uint64, dir string) (result reports.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	printed, exit := cmd.CombinedOutput() // summary.json has the verdict
 	if err := os.WriteFile(filepath.Join(dir, "output.txt"), printed, 0o644); err != nil {
-		return result, err
+		return res, err
 	}
 	summary, err := os.ReadFile(filepath.Join(dir, "latest", "summary.json"))
 	if err != nil {
-		return result, errors.Join(exit, err)
+		return res, errors.Join(exit, err)
 	}
-	if err := json.Unmarshal(summary, &result); err != nil {
-		return result, err
+	if err := json.Unmarshal(summary, &res); err != nil {
+		return res, err
 	}
-	if result.Error != "" {
-		return result, errors.New(result.Error)
+	if res.Error != "" {
+		return res, errors.New(res.Error)
 	}
-	return result, nil
+	return res, nil
 }
 
 func keepCoresBusy(ctx context.Context) {
@@ -181,7 +181,7 @@ func keepCoresBusy(ctx context.Context) {
 
 // checkAgainstLog leaves out a result that has no run of its own, or that adds up several. It judges the runs
 // at the two moments of a fault one by one.
-func checkAgainstLog(s shop, f reports.ApplicationFault, dir string) []mistake {
+func checkAgainstLog(s shop, f result.Fault, dir string) []mistake {
 	if f.Verdict == verify.SkippedRun || f.Name == facts.NoFault {
 		return nil
 	}
@@ -207,7 +207,7 @@ func checkAgainstLog(s shop, f reports.ApplicationFault, dir string) []mistake {
 }
 
 // checkRun compares the result of one run with the log in its folder.
-func checkRun(s shop, f reports.ApplicationFault, r record.Record, folder string) []mistake {
+func checkRun(s shop, f result.Fault, r record.Record, folder string) []mistake {
 	t, err := readTruth(filepath.Join(folder, "data", "truth.jsonl"), r.Closed)
 	if err != nil {
 		return []mistake{{notRun, err.Error()}}

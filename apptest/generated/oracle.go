@@ -8,8 +8,8 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // The oracle reads verdicts, ids, counts and records. It reads no sentence.
@@ -27,9 +27,9 @@ const (
 type mistake struct{ kind, text string }
 
 // checkVerdict compares the verdict and the findings of a fault with what was planted.
-func checkVerdict(s shop, f reports.ApplicationFault) []mistake {
-	ids := facts.Map(f.Causes, func(c reports.ApplicationCause) string { return c.ID })
-	result := fmt.Sprintf("%s: %s %v, %d missing, %d avoidable duplicates", f.Name, f.Verdict, ids, f.Lost, f.Avoidable)
+func checkVerdict(s shop, f result.Fault) []mistake {
+	ids := facts.Map(f.Causes, func(c result.Cause) string { return c.ID })
+	res := fmt.Sprintf("%s: %s %v, %d missing, %d avoidable duplicates", f.Name, f.Verdict, ids, f.Lost, f.Avoidable)
 	harm := f.Avoidable
 	if s.defect.loses {
 		harm = f.Lost
@@ -37,11 +37,11 @@ func checkVerdict(s shop, f reports.ApplicationFault) []mistake {
 	planted := slices.Contains(s.defect.faults, f.Name) // no defect shows without a fault
 	switch {
 	case !planted && f.Verdict == verify.Fail:
-		return []mistake{{falseFail, result}}
+		return []mistake{{falseFail, res}}
 	case planted && (f.Verdict != verify.Fail || harm == 0):
-		return []mistake{{miss, result}}
+		return []mistake{{miss, res}}
 	case planted && slices.ContainsFunc(ids, s.defect.contradicts):
-		return []mistake{{wrongID, result + "; planted: " + s.defect.name}}
+		return []mistake{{wrongID, res + "; planted: " + s.defect.name}}
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (d defect) contradicts(id string) bool {
 
 // comparison is that of one run's result with the shop's log.
 type comparison struct {
-	result reports.ApplicationFault
+	result result.Fault
 	record record.Record
 	truth  truth
 	hasKey bool
@@ -109,17 +109,17 @@ func (c *comparison) checkCounts() {
 const maxShown = 12
 
 // checkEmail compares a timeline with the log. The record only says which attempts have reached the mail server.
-func (c *comparison) checkEmail(m reports.ApplicationMail) {
+func (c *comparison) checkEmail(m result.Mail) {
 	copies := c.truth.copies(m.Recipient, c.hasKey)
-	if m.What == reports.MailNotArrived && copies.min > 0 {
+	if m.What == result.MailNotArrived && copies.min > 0 {
 		c.report("the email to %s has not arrived; the log has it accepted", m.Recipient)
 	}
-	shown := facts.Filter(m.Moments, func(at reports.ApplicationMoment) bool { return at.Kind != reports.MomentEvent })
+	shown := facts.Filter(m.Moments, func(at result.Moment) bool { return at.Kind != result.MomentEvent })
 	rows := facts.Filter(c.record.Rows, func(a facts.Attempt) bool { return a.Recipient == m.Recipient && !a.Deduplicated })
 	if len(rows) > maxShown {
 		return
 	}
-	stored := facts.Filter(shown, func(at reports.ApplicationMoment) bool { return at.Kind == reports.MomentStored })
+	stored := facts.Filter(shown, func(at result.Moment) bool { return at.Kind == result.MomentStored })
 	if !copies.allow(len(stored)) {
 		c.report("the timeline of %s has %d copies; the log allows %v", m.Recipient, len(stored), copies)
 	}
@@ -133,7 +133,7 @@ func (c *comparison) checkEmail(m reports.ApplicationMail) {
 const slack = 2 * time.Second
 
 // checkAttempts needs a logged attempt for each that is shown: by the same process, and at the same distance from the first.
-func (c *comparison) checkAttempts(recipient string, shown []reports.ApplicationMoment, rows []facts.Attempt) {
+func (c *comparison) checkAttempts(recipient string, shown []result.Moment, rows []facts.Attempt) {
 	var first attempt
 	for i, at := range shown {
 		earlier := facts.Filter(c.truth[recipient], func(a attempt) bool { return a.from <= rows[i].From })

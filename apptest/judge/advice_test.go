@@ -9,7 +9,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // rejectAtDot lets a fault reply with 451 to the end of a customer's email.
@@ -65,7 +65,7 @@ func TestADelayAfterStepsOfTheClockIsStatedByItsBounds(t *testing.T) {
 func TestATimelineShowsTheCauseBeforeItsEffect(t *testing.T) {
 	timelineOf := func(plot func(*story)) string {
 		moments := Judge(whenBroken(plot)).Emails[0].Moments
-		return strings.Join(facts.Map(moments, func(m reports.ApplicationMoment) string { return m.Text }), "; ")
+		return strings.Join(facts.Map(moments, func(m result.Moment) string { return m.Text }), "; ")
 	}
 	require.Regexp(t, "attempt 1 begins; worker "+application.Killed+"; attempt 1: not stored", timelineOf(func(s *story) {
 		a := s.confirm(3)

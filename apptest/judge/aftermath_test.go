@@ -14,8 +14,8 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // failInsert lets a statement fail some times with the same values.
@@ -117,7 +117,7 @@ func TestASenderThatWentOnIsCountedFromANamedMomentAndByRecipient(t *testing.T) 
 				s.by("worker", "smtp", 2)
 			}
 		}))
-		i := slices.IndexFunc(f.Emails, func(m reports.ApplicationMail) bool { return m.Recipient == customer(1) })
+		i := slices.IndexFunc(f.Emails, func(m result.Mail) bool { return m.Recipient == customer(1) })
 		require.Contains(t, f.Emails[i].Next, fmt.Sprintf("worker went on %s, and sent email to %d recipients", when, f.Expected-1))
 	}
 }

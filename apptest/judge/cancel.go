@@ -8,7 +8,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 var remindedAfterCancel = because(afterCancel, "it names the cancelled order, and is the reminder that customers get who have not cancelled").as(remindedDespiteCancellation)
@@ -64,13 +64,13 @@ func checkCancelled(r *facts.Run) (all []finding) {
 			}
 			seen[a.Subject] = true
 			if r.IsReminder(a) {
-				all = append(all, newFinding(r, unwanted, remindedAfterCancel, reports.MailUnexpected, c.Email, strings.TrimSpace(a.Subject), []facts.Attempt{a}))
+				all = append(all, newFinding(r, unwanted, remindedAfterCancel, result.MailUnexpected, c.Email, strings.TrimSpace(a.Subject), []facts.Attempt{a}))
 				continue
 			}
 			attempts := slices.DeleteFunc(slices.Clone(r.AttemptsTo[c.Email]), func(b facts.Attempt) bool {
 				return b.DotAt != 0 && (b.Subject != a.Subject || r.PurposeOf(b, c) == facts.ForNotice)
 			})
-			all = append(all, newFinding(r, unwanted, late, reports.MailUnexpected, c.Email, strings.TrimSpace(a.Subject), attempts))
+			all = append(all, newFinding(r, unwanted, late, result.MailUnexpected, c.Email, strings.TrimSpace(a.Subject), attempts))
 		}
 	}
 	return all

@@ -7,7 +7,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // check changes nothing, and knows neither allow nor the baseline.
@@ -80,7 +80,7 @@ func checkDelays(r *facts.Run) (all []finding) {
 	ended := r.FaultEnded()
 	for _, d := range r.Arrived() {
 		if late := delayOf(r, d, ended); late.overdue {
-			all = append(all, findingIn(r, d, overdue, because(tooLate, late.String()), reports.MailDelayed))
+			all = append(all, findingIn(r, d, overdue, because(tooLate, late.String()), result.MailDelayed))
 		}
 	}
 	return all
@@ -88,7 +88,7 @@ func checkDelays(r *facts.Run) (all []finding) {
 
 func checkUnexpected(r *facts.Run) []finding {
 	return facts.Map(r.Unexpected, func(e *facts.Email) finding {
-		return newFinding(r, unwanted, whyUnexpected(r, e), reports.MailUnexpected, e.Recipient, e.Subject, e.Copies)
+		return newFinding(r, unwanted, whyUnexpected(r, e), result.MailUnexpected, e.Recipient, e.Subject, e.Copies)
 	})
 }
 
@@ -99,7 +99,7 @@ func checkChanged(r *facts.Run) []finding {
 	return changeExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Changed }), func(d facts.Delivery) finding {
 		original := facts.Delivery{Promise: d.Promise}
 		c := because(emailChanged, fmt.Sprintf("its subject should be %q, and is %q", original.Name(), d.Name()))
-		f := findingIn(r, d, unwanted, c.formerly(whyMissing(r, original, nil).id), reports.MailUnexpected)
+		f := findingIn(r, d, unwanted, c.formerly(whyMissing(r, original, nil).id), result.MailUnexpected)
 		f.about, f.mayCome = d.Email, r.PendingJobs() > 0
 		return f
 	})

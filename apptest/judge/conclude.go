@@ -9,58 +9,58 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // Conclude judges a whole test. What is wrong without any fault comes first, as the fault
 // "no-fault". It reads nothing but its arguments.
-func Conclude(l Learned, records []Record) reports.Application {
+func Conclude(l Learned, records []Record) result.Application {
 	m := facts.ModelOf(l)
 	all := judgeAll(m, l, records)
 	usual := all.withoutFault()
-	result := reports.Application{Seed: l.Seed, Verdict: verify.Pass, Expected: usual.Expected, Notes: slices.Concat(l.Notes, learnedNotes(m, l, usual), providerNotes(l, records), all.goneNotes())}
+	res := result.Application{Seed: l.Seed, Verdict: verify.Pass, Expected: usual.Expected, Notes: slices.Concat(l.Notes, learnedNotes(m, l, usual), providerNotes(l, records), all.goneNotes())}
 	if usual.Verdict != verify.Pass || len(usual.Accepted) > 0 {
-		result.Faults = append(result.Faults, usual)
+		res.Faults = append(res.Faults, usual)
 	}
 	if all.single != nil && len(all.single.findings) > 0 {
-		result.Faults = append(result.Faults, all.single.report())
+		res.Faults = append(res.Faults, all.single.report())
 	}
 	for _, j := range all.faults {
-		result.Faults = append(result.Faults, j.report())
+		res.Faults = append(res.Faults, j.report())
 	}
 	applied := false
-	for _, f := range result.Faults {
+	for _, f := range res.Faults {
 		if !f.NotApplicable {
-			result.Verdict, applied = verify.Worse(result.Verdict, f.Verdict), true
+			res.Verdict, applied = verify.Worse(res.Verdict, f.Verdict), true
 		}
 	}
 	if len(records) > 0 && !applied {
-		result.Verdict = verify.SkippedRun
+		res.Verdict = verify.SkippedRun
 	}
 	if why := notKilled(m, records); why != "" {
-		result.NotTested = append(result.NotTested, why)
+		res.NotTested = append(res.NotTested, why)
 	}
 	if l.Alone != nil && len(m.AloneEmails) == 0 {
-		result.NotTested = append(result.NotTested, "whether an email depends on who else has ordered ("+cmp.Or(l.Alone.Skipped, "a single order got no email")+")")
+		res.NotTested = append(res.NotTested, "whether an email depends on who else has ordered ("+cmp.Or(l.Alone.Skipped, "a single order got no email")+")")
 	}
-	result.NotTested = union(result.NotTested, uncomparedKinds(m, l))
-	result.Inapplicable = slices.Sorted(maps.Keys(l.Inapplicable))
-	for _, fault := range facts.Filter(result.Inapplicable, facts.Watched) {
-		result.NotTested = union(result.NotTested, untestedGap(l.Inapplicable[fault]))
+	res.NotTested = union(res.NotTested, uncomparedKinds(m, l))
+	res.Inapplicable = slices.Sorted(maps.Keys(l.Inapplicable))
+	for _, fault := range facts.Filter(res.Inapplicable, facts.Watched) {
+		res.NotTested = union(res.NotTested, untestedGap(l.Inapplicable[fault]))
 	}
-	addCrashTable(&result, records)
-	result.Notes = append(result.Notes, equalNotes(l, result.Steps)...)
-	result.NotTested = slices.Concat(result.NotTested, all.unshownRecovery(), all.unshownRetries(), notOpened(m))
-	result.Summary = all.summary(result)
-	if note := clockNote(l); note != "" && slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.LongerCommand != "" }) {
-		result.Notes = append(result.Notes, note)
+	addCrashTable(&res, records)
+	res.Notes = append(res.Notes, equalNotes(l, res.Steps)...)
+	res.NotTested = slices.Concat(res.NotTested, all.unshownRecovery(), all.unshownRetries(), notOpened(m))
+	res.Summary = all.summary(res)
+	if note := clockNote(l); note != "" && slices.ContainsFunc(res.Faults, func(f result.Fault) bool { return f.LongerCommand != "" }) {
+		res.Notes = append(res.Notes, note)
 	}
-	return result
+	return res
 }
 
 // withoutFault reports the worse of the runs without a fault.
-func (t test) withoutFault() (worst reports.ApplicationFault) {
+func (t test) withoutFault() (worst result.Fault) {
 	for i, j := range t.runs[:len(t.Runs)] {
 		f := j.report()
 		worse, acceptsMore := verify.Worse(worst.Verdict, f.Verdict) != worst.Verdict, f.Verdict == worst.Verdict && len(f.Accepted) > len(worst.Accepted)
@@ -87,7 +87,7 @@ func notKilled(m *facts.Model, records []Record) string {
 }
 
 // learnedNotes say what was learned that a user might not expect.
-func learnedNotes(m *facts.Model, l Learned, usual reports.ApplicationFault) (notes []string) {
+func learnedNotes(m *facts.Model, l Learned, usual result.Fault) (notes []string) {
 	subjects := func(kinds []facts.Kind) string {
 		all := facts.Map(kinds, func(k facts.Kind) string { return fmt.Sprintf("%q", m.ExampleOf(k)) })
 		return Some(slices.Compact(slices.Sorted(slices.Values(all))))
@@ -163,16 +163,16 @@ func providerNotes(l Learned, records []Record) (notes []string) {
 
 // summary is the last line: how many findings there are, the worst, and all that was accepted. It is "" if
 // nothing happened to a customer.
-func (t test) summary(result reports.Application) string {
-	found := slices.DeleteFunc(result.Distinct(), func(f reports.ApplicationFinding) bool { return f.ID == "" })
-	known, noun := result.Known(), either(len(t.Baseline) > 0, "new finding", "finding")
+func (t test) summary(res result.Application) string {
+	found := slices.DeleteFunc(res.Distinct(), func(f result.Finding) bool { return f.ID == "" })
+	known, noun := res.Known(), either(len(t.Baseline) > 0, "new finding", "finding")
 	var text []string
 	if len(found) > 0 {
 		text = append(text, worstOf(found, noun))
 	}
-	if len(found) > 0 && slices.ContainsFunc(known, func(k reports.ApplicationFinding) bool { return k.ID == found[0].ID }) {
+	if len(found) > 0 && slices.ContainsFunc(known, func(k result.Finding) bool { return k.ID == found[0].ID }) {
 		where := found[0].Example.Name
-		if slices.ContainsFunc(found[0].Example.Accepted, func(c reports.ApplicationCause) bool { return c.Known && c.ID == found[0].ID }) {
+		if slices.ContainsFunc(found[0].Example.Accepted, func(c result.Cause) bool { return c.Known && c.ID == found[0].ID }) {
 			where += ", at another step"
 		}
 		text = append(text, "It is new under "+where+".")
@@ -180,7 +180,7 @@ func (t test) summary(result reports.Application) string {
 	if len(known) > 0 {
 		text = append(text, "The baseline accepts "+worstOf(known, "known finding"))
 	}
-	if f, _ := facts.Find(result.Faults, func(f reports.ApplicationFault) bool { return f.Name == facts.LongOutage }); f.Verdict == verify.Pass && f.Arrived+f.Lost+f.Late+f.HandedOver < f.Expected && result.Verdict == verify.Pass {
+	if f, _ := facts.Find(res.Faults, func(f result.Fault) bool { return f.Name == facts.LongOutage }); f.Verdict == verify.Pass && f.Arrived+f.Lost+f.Late+f.HandedOver < f.Expected && res.Verdict == verify.Pass {
 		text = append(text, f.Notes[0]) // that it gives up
 	}
 	text = union(text, t.allowed(), t.handedOver(), t.failedOrders(), t.missedBefore())
@@ -188,7 +188,7 @@ func (t test) summary(result reports.Application) string {
 		return ""
 	}
 	switch {
-	case slices.ContainsFunc(result.Faults, func(f reports.ApplicationFault) bool {
+	case slices.ContainsFunc(res.Faults, func(f result.Fault) bool {
 		return len(f.Causes) == 0 && f.Verdict != verify.Pass && f.Verdict != verify.SkippedRun
 	}):
 		text = append(text, "Not every fault could be evaluated.")
@@ -198,7 +198,7 @@ func (t test) summary(result reports.Application) string {
 	return strings.Join(text, " ")
 }
 
-func worstOf(all []reports.ApplicationFinding, noun string) string {
+func worstOf(all []result.Finding, noun string) string {
 	return either(len(all) == 1, "1 "+noun+": ", fmt.Sprintf("%d %ss. The worst: ", len(all), noun)) + all[0].Text
 }
 

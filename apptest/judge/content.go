@@ -6,7 +6,7 @@ import (
 
 	"mailproof/apptest/content"
 	"mailproof/apptest/facts"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // withReminders is the whole run: one without a fault is judged without what moving the clock caused.
@@ -70,7 +70,7 @@ func findingInMessage(r *facts.Run, s *facts.Message, c cause) finding {
 	if len(attempts) > 1 {
 		c.detail = fmt.Sprintf("in attempt %d, %s", 1+slices.IndexFunc(attempts, func(a facts.Attempt) bool { return a.ID == s.Attempt.ID }), c.detail)
 	}
-	f := newFinding(r, unwanted, c, reports.MailUnexpected, s.Of.Recipient, s.Of.Subject, attempts)
+	f := newFinding(r, unwanted, c, result.MailUnexpected, s.Of.Recipient, s.Of.Subject, attempts)
 	f.about = s.Of
 	return f
 }

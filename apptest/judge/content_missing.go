@@ -9,7 +9,7 @@ import (
 
 	"mailproof/apptest/content"
 	"mailproof/apptest/facts"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // damage is something that a message lacks, although it always has it without a fault.
@@ -189,7 +189,7 @@ func checkTexts(r *facts.Run) (all []finding) {
 		if e.Subject == "" {
 			c.detail = "it has neither a subject nor a text"
 		}
-		f := newFinding(r, unwanted, c.formerly(emailChanged), reports.MailUnexpected, e.Recipient, e.Subject, attempts)
+		f := newFinding(r, unwanted, c.formerly(emailChanged), result.MailUnexpected, e.Recipient, e.Subject, attempts)
 		f.about = e
 		all = append(all, f)
 		reported = append(reported, e)

@@ -9,7 +9,7 @@ import (
 
 	"mailproof/apptest/content"
 	"mailproof/apptest/facts"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // envelope is the stored attempts of one email, one for each recipient.
@@ -64,7 +64,7 @@ func checkRecipients(r *facts.Run) []finding {
 	}
 	return gainExemptions.findings(r, gains, func(g gain) finding {
 		c := because(wrongRecipient, cmp.Or(g.detail, "the email also goes to the recipients of the one before"))
-		return newFinding(r, unwanted, c, reports.MailUnexpected, facts.RecipientOf(g.Attempt), g.Subject, []facts.Attempt{g.Attempt})
+		return newFinding(r, unwanted, c, result.MailUnexpected, facts.RecipientOf(g.Attempt), g.Subject, []facts.Attempt{g.Attempt})
 	})
 }
 

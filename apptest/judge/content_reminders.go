@@ -7,7 +7,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // SmallSteps move the clock so that two due times of one reminder do not fall into one step.
@@ -132,7 +132,7 @@ func repeatedReminders(r *facts.Run) []finding {
 			why = "the clock had moved by an hour at most"
 		}
 		f := newFinding(r, avoidable, because(repeatedReminder, fmt.Sprintf("%d copies came together; %s", b.copies, why)),
-			reports.MailAvoidable, b.Recipient, b.Subject, b.rows)
+			result.MailAvoidable, b.Recipient, b.Subject, b.rows)
 		f.n = b.copies - b.orders
 		f.mail.Next = quoteLog(r, r.WindowOfCopies(b.rows[0], b.rows[len(b.rows)-1]))
 		return f

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // Settle adds to what earlier runs of a fault have settled the cases of a further one. more is true if the sending
@@ -70,7 +70,7 @@ func (j *judgement) redone(c facts.Case) bool {
 }
 
 // report is the result of a fault: that of its run, and of those that continue it.
-func (j *judgement) report() reports.ApplicationFault {
+func (j *judgement) report() result.Fault {
 	if j.next == nil {
 		return j.reportRun()
 	}
@@ -79,14 +79,14 @@ func (j *judgement) report() reports.ApplicationFault {
 	for i, part := range parts[1:] {
 		f = joinRuns(f, part.reportCopy(i+2, len(parts)))
 	}
-	if slices.ContainsFunc(f.Causes, reports.ApplicationCause.Missing) {
+	if slices.ContainsFunc(f.Causes, result.Cause.Missing) {
 		f.Reason = fmt.Sprintf("%s had not arrived, on %d copies of the application together", Emails(f.Expected-f.Arrived-f.HandedOver), len(parts))
 	}
 	return f
 }
 
 // reportCopy is the result of the n-th of several runs. Each of its losses keeps the run's own numbers.
-func (j *judgement) reportCopy(n, of int) reports.ApplicationFault {
+func (j *judgement) reportCopy(n, of int) result.Fault {
 	f := j.reportRun()
 	for i, c := range f.Causes {
 		if !c.Missing() {
@@ -101,7 +101,7 @@ func (j *judgement) reportCopy(n, of int) reports.ApplicationFault {
 }
 
 // joinRuns sums up two runs of one fault. The causes stay apart: each run has its own customers.
-func joinRuns(f, next reports.ApplicationFault) reports.ApplicationFault {
+func joinRuns(f, next result.Fault) result.Fault {
 	if worse := verify.Worse(f.Verdict, next.Verdict); worse != f.Verdict {
 		f.Verdict, f.Reason = worse, next.Reason
 	}

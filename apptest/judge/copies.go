@@ -8,7 +8,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // checkCopies finds the emails that somebody got more than once, whether a customer or not.
@@ -55,25 +55,25 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 	for i := 1; i < len(d.Copies); i++ {
 		a, b := d.Copies[i-1], d.Copies[i]
 		class := unavoidable
-		what := reports.MailUnavoidable
+		what := result.MailUnavoidable
 		c := because(manyUnavoidable, whyUnavoidable(a, b))
 		if r.FollowsHeldReply(a) {
 			class = afterLongWait
 			c.detail = "it was sent again after a long wait for a reply"
 		} else if !r.Unavoidable(a, b) {
 			class = avoidable
-			what = reports.MailAvoidable
+			what = result.MailAvoidable
 			c = whyAgain(r, d.Copies[:i], b)
 		} else if r.QueuedTwice(d.Copies[:i], b) {
 			class = queuedTwice
-			what = reports.MailAvoidable
+			what = result.MailAvoidable
 			c = inCase(r, facts.RecipientOf(a), because(enqueuedTwice, "it was sent again, although neither the reply, nor the sender, nor the record of the send was lost"))
 			c = c.formerly(manyUnavoidable)
 		}
 		if who := whoRepeated(a, b); class == avoidable && who != "" {
 			c.detail += "; " + who
 		}
-		byClock := what == reports.MailAvoidable && r.StepMayHaveRepeated(d, a, b)
+		byClock := what == result.MailAvoidable && r.StepMayHaveRepeated(d, a, b)
 		if byClock {
 			c = because(repeated, "it was sent again after a step of the fake clock").as(duplicatedByClock).formerly(c.id)
 		}

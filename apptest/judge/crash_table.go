@@ -8,77 +8,77 @@ import (
 	"strings"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // addStepRows returns what was not tested of them. A step that most runs do not have, such as the write of a
 // timer, is shown only if breaking it did harm.
-func addStepRows(result *reports.Application, records []Record) []string {
+func addStepRows(res *result.Application, records []Record) []string {
 	rows, runs := facts.StepRows(records)
 	var untested []facts.Gap
 	for _, s := range rows {
-		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, Detail: s.Detail, SQL: s.SQL}
+		row := result.CrashRow{Process: s.Process, Service: s.Service, Name: s.Name, Detail: s.Detail, SQL: s.SQL}
 		var gaps []facts.Gap
 		for _, fault := range facts.StepFaults {
 			label, seen := s.Labels[fault]
-			c := cell(result.Faults, fault, label)
+			c := cell(res.Faults, fault, label)
 			switch {
 			case s.SendsEmail():
-				c = wholeRun(result.Faults, facts.Traits(fault).AtFinalDot, s.Label())
+				c = wholeRun(res.Faults, facts.Traits(fault).AtFinalDot, s.Label())
 			case !seen:
 				if c.Label = s.Label(); slices.ContainsFunc(rows, func(other facts.StepRow) bool { return other.Labels[fault] != "" }) {
 					gaps = append(gaps, facts.Gap{Fault: fault, Label: s.Label(), Why: "that run did not see this step"})
 				}
-			case c.Result == reports.CaseUntried && c.Why != "":
+			case c.Result == result.CaseUntried && c.Why != "":
 				gaps = append(gaps, facts.Gap{Fault: fault, Label: label, Why: c.Why})
 			}
 			row.Cells = append(row.Cells, c)
 		}
 		if 2*len(s.Labels) >= runs || slices.ContainsFunc(row.Cells, harmed) {
-			result.Steps, untested = append(result.Steps, row), append(untested, gaps...)
+			res.Steps, untested = append(res.Steps, row), append(untested, gaps...)
 		}
 	}
 	for _, r := range facts.RecordsOf(records) {
-		untested = slices.Concat(untested, addStatementRows(result, r), r.UncancelledSteps(), r.CommitsNotOvertaken())
+		untested = slices.Concat(untested, addStatementRows(res, r), r.UncancelledSteps(), r.CommitsNotOvertaken())
 	}
 	return describeGaps(untested, records)
 }
 
 // addStatementRows shows the statements whose error did harm, each before the next step. It returns the errors
 // with an open connection that were not tried, unless the cell of their step says so.
-func addStatementRows(result *reports.Application, r *facts.Record) (untested []facts.Gap) {
+func addStatementRows(res *result.Application, r *facts.Record) (untested []facts.Gap) {
 	rejected := facts.Filter(r.AllCases(), func(p facts.Case) bool { return p.Rejected && p.AtStep() })
 	for _, p := range slices.SortedStableFunc(slices.Values(rejected), facts.ByPosition) {
-		c, s := cell(result.Faults, r.Fault, p.Label), p.Row()
-		if p.Untried != "" && (p.AtStatement() || c.Result != reports.CaseUntried) {
+		c, s := cell(res.Faults, r.Fault, p.Label), p.Row()
+		if p.Untried != "" && (p.AtStatement() || c.Result != result.CaseUntried) {
 			untested = append(untested, facts.Gap{Fault: r.Fault, Label: p.Label + either(p.AtStatement(), "", " with an open connection"), Why: p.Untried})
 		}
 		if !p.AtStatement() || !harmed(c) {
 			continue
 		}
-		row := reports.ApplicationCrashRow{Process: s.Process, Service: s.Service, Name: s.Name, SQL: s.SQL}
+		row := result.CrashRow{Process: s.Process, Service: s.Service, Name: s.Name, SQL: s.SQL}
 		for _, fault := range facts.StepFaults {
 			row.Cells = append(row.Cells, cell(nil, fault, p.Label))
 		}
 		row.Cells[slices.Index(facts.StepFaults, r.Fault)] = c
-		next := slices.IndexFunc(result.Steps, func(row reports.ApplicationCrashRow) bool {
+		next := slices.IndexFunc(res.Steps, func(row result.CrashRow) bool {
 			return p.Position() < len(r.Breaks.Steps) && row.Label() == r.Breaks.Steps[p.Position()].Label()
 		})
 		if next < 0 {
-			next = len(result.Steps)
+			next = len(res.Steps)
 		}
-		result.Steps = slices.Insert(result.Steps, next, row)
+		res.Steps = slices.Insert(res.Steps, next, row)
 	}
 	return untested
 }
 
-func harmed(c reports.ApplicationCase) bool {
-	return !slices.Contains([]string{reports.CaseSafe, reports.CaseTwice, reports.CaseUntried}, c.Result)
+func harmed(c result.Case) bool {
+	return !slices.Contains([]string{result.CaseSafe, result.CaseTwice, result.CaseUntried}, c.Result)
 }
 
 // addCrashTable puts together the cases of all runs, and says what they have not tested.
-func addCrashTable(result *reports.Application, records []Record) {
+func addCrashTable(res *result.Application, records []Record) {
 	var services, untested, unbroken, dropped []string
 	records = withContinued(records)
 	for _, r := range records {
@@ -116,26 +116,26 @@ func addCrashTable(result *reports.Application, records []Record) {
 	if len(steps) > 0 && ordered && !slices.ContainsFunc(steps, facts.StepRow.InDatabase) {
 		untested = append(untested, "writes to a database (none was seen; SQLite has no connection)")
 	}
-	result.NotTested = union(result.NotTested, append(untested, addStepRows(result, records)...)...)
+	res.NotTested = union(res.NotTested, append(untested, addStepRows(res, records)...)...)
 	dropped = slices.DeleteFunc(dropped, func(label string) bool { // a row has gaps of its own
-		return slices.Contains(unbroken, label) || slices.ContainsFunc(result.Steps, func(row reports.ApplicationCrashRow) bool { return row.Label() == label })
+		return slices.Contains(unbroken, label) || slices.ContainsFunc(res.Steps, func(row result.CrashRow) bool { return row.Label() == label })
 	})
 	if len(dropped) > 0 {
-		result.NotTested = append(result.NotTested, "steps that only some orders take ("+Some(dropped)+")")
+		res.NotTested = append(res.NotTested, "steps that only some orders take ("+Some(dropped)+")")
 	}
 	for _, name := range services {
-		row := reports.ApplicationCrashRow{Name: name}
+		row := result.CrashRow{Name: name}
 		for _, fault := range serviceColumns(records) {
-			row.Cells = append(row.Cells, cell(result.Faults, fault, name))
+			row.Cells = append(row.Cells, cell(res.Faults, fault, name))
 		}
-		result.Services = append(result.Services, row)
+		res.Services = append(res.Services, row)
 	}
 }
 
 func untestedGap(why string) string { return "the gap between an order and its email (" + why + ")" }
 
 // equalNotes say which processes share the rows of another.
-func equalNotes(l Learned, rows []reports.ApplicationCrashRow) (notes []string) {
+func equalNotes(l Learned, rows []result.CrashRow) (notes []string) {
 	for _, row := range rows {
 		others := facts.Filter(slices.Sorted(maps.Keys(l.Equal)), func(name string) bool { return l.Equal[name] == row.Process })
 		if len(others) > 0 {
@@ -153,31 +153,31 @@ func serviceColumns(records []Record) []string {
 	return facts.Filter(facts.ServiceFaults, func(fault string) bool { return facts.Traits(fault).Outage == 0 })
 }
 
-func cell(all []reports.ApplicationFault, fault, label string) reports.ApplicationCase {
+func cell(all []result.Fault, fault, label string) result.Case {
 	for _, f := range all {
-		if i := slices.IndexFunc(f.Cases, func(c reports.ApplicationCase) bool { return c.Label == label }); f.Name == fault && i >= 0 {
+		if i := slices.IndexFunc(f.Cases, func(c result.Case) bool { return c.Label == label }); f.Name == fault && i >= 0 {
 			c := f.Cases[i]
 			c.Fault = fault
 			return c
 		}
 	}
-	return reports.ApplicationCase{Label: label, Result: reports.CaseUntried}
+	return result.Case{Label: label, Result: result.CaseUntried}
 }
 
 // wholeRun is the cell of a step that a fault of the mail server breaks.
-func wholeRun(all []reports.ApplicationFault, fault, label string) reports.ApplicationCase {
-	c := reports.ApplicationCase{Label: label, Result: reports.CaseUntried}
-	i := slices.IndexFunc(all, func(f reports.ApplicationFault) bool { return f.Name == fault })
+func wholeRun(all []result.Fault, fault, label string) result.Case {
+	c := result.Case{Label: label, Result: result.CaseUntried}
+	i := slices.IndexFunc(all, func(f result.Fault) bool { return f.Name == fault })
 	if i < 0 || all[i].Verdict == verify.SkippedRun || all[i].Verdict == verify.Invalid {
 		return c
 	}
 	f := all[i]
-	when := func(ok bool, result string) string { return either(ok, result, "") }
+	when := func(ok bool, res string) string { return either(ok, res, "") }
 	c.Fault, c.Why = fault, f.Text
-	c.Result = cmp.Or(when(f.Unexpected > 0, reports.CaseUnexpected), when(f.Lost > 0 && f.Verdict != verify.Undecided, reports.CaseMissing),
-		when(f.Unusable > 0, reports.CaseUnusable), when(f.OrdersHung > 0, reports.CaseHangs),
-		when(f.Avoidable+f.Again > 0, reports.CaseAvoidable), when(f.Verdict == verify.Undecided, reports.CaseUndecided),
-		when(f.Unavoidable > 0, reports.CaseTwice), reports.CaseSafe)
+	c.Result = cmp.Or(when(f.Unexpected > 0, result.CaseUnexpected), when(f.Lost > 0 && f.Verdict != verify.Undecided, result.CaseMissing),
+		when(f.Unusable > 0, result.CaseUnusable), when(f.OrdersHung > 0, result.CaseHangs),
+		when(f.Avoidable+f.Again > 0, result.CaseAvoidable), when(f.Verdict == verify.Undecided, result.CaseUndecided),
+		when(f.Unavoidable > 0, result.CaseTwice), result.CaseSafe)
 	return c
 }
 

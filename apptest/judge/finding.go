@@ -5,8 +5,8 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // class is what happened to a customer. It says where a finding is counted, and which limit of allow it has.
@@ -32,10 +32,10 @@ const (
 type finding struct {
 	cause
 	class    class
-	n        int                      // emails, copies or orders
-	mail     *reports.ApplicationMail // nil if no email shows it
-	attempts []facts.Attempt          // of mail
-	about    *facts.Email             // an email that is wrong; only its first finding counts
+	n        int             // emails, copies or orders
+	mail     *result.Mail    // nil if no email shows it
+	attempts []facts.Attempt // of mail
+	about    *facts.Email    // an email that is wrong; only its first finding counts
 	// mayCome is true for an absent email that may not be lost; waits if there are signs that it is only late.
 	mayCome, waits bool
 	retry          *facts.Retry // of an absent email, if one is queued

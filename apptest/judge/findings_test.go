@@ -11,7 +11,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 func TestAnEmailThatHasLostItsTextFails(t *testing.T) {
@@ -86,8 +86,8 @@ func TestEachFindingHasItsOwnEvidence(t *testing.T) {
 }
 
 func TestTheEmailsOfAFindingAddUp(t *testing.T) {
-	f := reports.ApplicationFault{Emails: []reports.ApplicationMail{{Detail: "a"}, {Detail: "a"}, {Detail: "b"}}}
-	require.Contains(t, reports.ApplicationFinding{Example: f}.Rest(), "1 more with another timeline, 3 in all")
+	f := result.Fault{Emails: []result.Mail{{Detail: "a"}, {Detail: "a"}, {Detail: "b"}}}
+	require.Contains(t, result.Finding{Example: f}.Rest(), "1 more with another timeline, 3 in all")
 }
 
 func TestAdviceNamesARefusalBesideAnAcceptedRecipient(t *testing.T) {

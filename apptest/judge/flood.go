@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/percentile"
-	"mailproof/reports"
 )
 
 const (
@@ -91,13 +91,13 @@ func checkFlood(r *facts.Run) (all []finding) {
 	}
 	_, behind := r.Timings()
 	for _, o := range facts.Filter(behind, func(o facts.Timing) bool { return o.Took > r.Allow.MostP95() }) {
-		f := newFinding(r, slow, because(behindBulk, "it took longer than allow.p95, while bulk emails were sent"), reports.MailDelayed, o.Email, r.Usual[o.Email][0].Subject, nil)
-		end := reports.ApplicationMoment{Seconds: o.Took.Seconds(), Kind: reports.MomentStored, Text: fmt.Sprintf("arrived, after %d bulk emails", o.Ahead)}
+		f := newFinding(r, slow, because(behindBulk, "it took longer than allow.p95, while bulk emails were sent"), result.MailDelayed, o.Email, r.Usual[o.Email][0].Subject, nil)
+		end := result.Moment{Seconds: o.Took.Seconds(), Kind: result.MomentStored, Text: fmt.Sprintf("arrived, after %d bulk emails", o.Ahead)}
 		if !o.Arrived {
-			f.mail.What, f.mail.Detail = reports.MailNotArrived, "it still waited behind the bulk emails when the run ended"
-			end.Kind, end.Text = reports.MomentEvent, fmt.Sprintf("not arrived, after %d bulk emails", o.Ahead)
+			f.mail.What, f.mail.Detail = result.MailNotArrived, "it still waited behind the bulk emails when the run ended"
+			end.Kind, end.Text = result.MomentEvent, fmt.Sprintf("not arrived, after %d bulk emails", o.Ahead)
 		}
-		f.mail.SetMoments([]reports.ApplicationMoment{{Kind: reports.MomentEvent, Text: "the customer ordered"}, end})
+		f.mail.SetMoments([]result.Moment{{Kind: result.MomentEvent, Text: "the customer ordered"}, end})
 		all = append(all, f)
 	}
 	return all

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/result"
 	"mailproof/internal/plural"
-	"mailproof/reports"
 )
 
 var hangExemptions = exemptions[facts.Hang]{
@@ -38,7 +38,7 @@ func checkHangs(r *facts.Run) []finding {
 			c.detail = "the order had still not ended " + About(h.Lasted()) + " after the fault, and mailproof killed it; none of its connections was seen to end"
 			class = inconclusive
 		}
-		return newFinding(r, class, inCase(r, h.Email, c).in(""), reports.MailOrderHangs, h.Email, "", h.Attempts)
+		return newFinding(r, class, inCase(r, h.Email, c).in(""), result.MailOrderHangs, h.Email, "", h.Attempts)
 	})
 	return append(withoutRepeats(all), workloadHangs(r)...)
 }

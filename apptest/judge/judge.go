@@ -10,12 +10,12 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // Judge says what the customers received in a run.
-func Judge(l Learned, r Record) reports.ApplicationFault {
+func Judge(l Learned, r Record) result.Fault {
 	return judgeFault(facts.ModelOf(l), (*facts.Record)(&r)).report()
 }
 
@@ -107,7 +107,7 @@ func Counting(m *facts.Model, first, repeat *facts.Record) *facts.Record {
 }
 
 // Certain reports whether a finding is a loss that no delay explains.
-func Certain(c reports.ApplicationCause) bool {
+func Certain(c result.Cause) bool {
 	return defect(c.ID).final() && defect(c.ID) != jobTooEarly // that one is inferred from the missing email
 }
 

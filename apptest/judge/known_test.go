@@ -14,8 +14,8 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
+	"mailproof/apptest/testreport"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 func TestABaselineAcceptsOnlyWhatItLists(t *testing.T) {
@@ -30,10 +30,10 @@ func TestABaselineAcceptsOnlyWhatItLists(t *testing.T) {
 	l.Baseline = Baseline(l, s.Records)
 	require.Len(t, l.Baseline, 1)
 	l.Baseline[0].Finding = "in other words"
-	result, dir := Conclude(l, s.Records), t.TempDir()
-	require.Equal(t, verify.Pass, result.Verdict)
-	require.Contains(t, result.Headline(), result.Known()[0].Text)
-	require.NoError(t, reports.WriteApplication(dir, result))
+	res, dir := Conclude(l, s.Records), t.TempDir()
+	require.Equal(t, verify.Pass, res.Verdict)
+	require.Contains(t, res.Headline(), res.Known()[0].Text)
+	require.NoError(t, testreport.Write(dir, res))
 	junit, err := os.ReadFile(filepath.Join(dir, "junit.xml"))
 	require.NoError(t, err)
 	require.Equal(t, len(s.Records), strings.Count(string(junit), `<skipped message="known`))
@@ -97,10 +97,10 @@ func TestABaselineDoesNotAcceptASecondGapInOneProcess(t *testing.T) {
 	require.Equal(t, verify.Pass, Conclude(l, s.Records).Verdict)
 	for _, step := range both {
 		l.Baseline[0].Steps = []string{step, "gone"}
-		result := Conclude(l, s.Records)
-		require.Equal(t, verify.Fail, result.Verdict)
-		require.Contains(t, result.Headline(), "at another step")
-		require.NotContains(t, result.Distinct()[0].Example.Command, step)
+		res := Conclude(l, s.Records)
+		require.Equal(t, verify.Fail, res.Verdict)
+		require.Contains(t, res.Headline(), "at another step")
+		require.NotContains(t, res.Distinct()[0].Example.Command, step)
 		require.Equal(t, both, Baseline(l, s.Records)[0].Steps)
 	}
 	// Without a harmless step between them, they are one gap.
@@ -133,9 +133,9 @@ func TestAnEntryWithAFormerIDStillAcceptsItsDefect(t *testing.T) {
 		now := Baseline(l, records)
 		require.NotEqual(t, string(former), now[0].ID)
 		l.Baseline = []record.Known{{ID: string(former), Faults: now[0].Faults, Reason: "planned"}}
-		result := Conclude(l, records)
-		require.Equal(t, verify.Pass, result.Verdict, former)
-		require.NotContains(t, fmt.Sprint(result.Notes), "no longer occurs")
+		res := Conclude(l, records)
+		require.Equal(t, verify.Pass, res.Verdict, former)
+		require.NotContains(t, fmt.Sprint(res.Notes), "no longer occurs")
 		now[0].Reason = "planned"
 		require.Contains(t, Baseline(l, records), now[0])
 
@@ -149,9 +149,9 @@ func TestAnEntryAcceptsItsSymptomOnlyUnderItsOwnFaultsPlaceAndSteps(t *testing.T
 	_, lost := tell(1, Settings{}, instead(func(*story) {}))
 	guessed := record.Known{ID: string(twoSenders), Faults: []string{twice.Fault}, Reason: "planned"}
 	l.Baseline = []record.Known{guessed}
-	result := Conclude(l, []Record{twice})
-	require.Equal(t, verify.Pass, result.Verdict)
-	require.NotContains(t, fmt.Sprint(result.Notes), "no longer occurs")
+	res := Conclude(l, []Record{twice})
+	require.Equal(t, verify.Pass, res.Verdict)
+	require.NotContains(t, fmt.Sprint(res.Notes), "no longer occurs")
 	require.Equal(t, verify.Fail, Judge(l, lost).Verdict, "another symptom")
 	updated := Baseline(l, []Record{twice})
 	require.Len(t, updated, 1)
@@ -199,9 +199,9 @@ func TestAnEntryMatchesUnderAnyOfTheEqualProcesses(t *testing.T) {
 	require.Equal(t, verify.Fail, Conclude(l, s.Records).Verdict)
 
 	l.Equal = faults.Equal{"web-2": "web"}
-	result := Conclude(l, s.Records)
-	require.Equal(t, verify.Pass, result.Verdict)
-	require.NotContains(t, fmt.Sprint(result.Notes), "no longer occurs")
-	require.Contains(t, fmt.Sprint(result.Notes), "The steps of web include those of web-2")
+	res := Conclude(l, s.Records)
+	require.Equal(t, verify.Pass, res.Verdict)
+	require.NotContains(t, fmt.Sprint(res.Notes), "no longer occurs")
+	require.Contains(t, fmt.Sprint(res.Notes), "The steps of web include those of web-2")
 	require.Equal(t, current, Baseline(l, s.Records))
 }

@@ -9,7 +9,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 var missingExemptions = exemptions[facts.Delivery]{
@@ -58,7 +58,7 @@ func (d defect) final() bool {
 func checkMissing(r *facts.Run) []finding {
 	jobs, stopped := r.PendingJobs(), r.StoppedCustomers()
 	return missingExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Email == nil }), func(d facts.Delivery) finding {
-		f := findingIn(r, d, absent, whyMissing(r, d, stopped), reports.MailNotArrived)
+		f := findingIn(r, d, absent, whyMissing(r, d, stopped), result.MailNotArrived)
 		p, metCase := r.CaseOf(d.Promise.Recipient)
 		mayBeInOutbox := p.Refused() && f.symptom == missingBeforeQueue
 		hasNoJob := !mayBeInOutbox && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)

@@ -8,7 +8,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // failure is an email of which no copy has worked, although its kind works without a fault.
@@ -100,19 +100,19 @@ func checkOpens(r *facts.Run) []finding {
 		} else if r.OrderFailed(f.Promise.Recipient) {
 			c.detail = "the order failed, but its email arrived; " + c.detail
 		}
-		found := findingIn(r, f.Delivery, unusable, inCase(r, f.Promise.Recipient, c), reports.MailUnusable)
+		found := findingIn(r, f.Delivery, unusable, inCase(r, f.Promise.Recipient, c), result.MailUnusable)
 		addTry(r, found.mail, f.Use)
 		return found
 	})
 }
 
 // addTry ends a timeline with the last try.
-func addTry(r *facts.Run, m *reports.ApplicationMail, u facts.Use) {
-	first := slices.IndexFunc(m.Moments, func(at reports.ApplicationMoment) bool { return at.Kind != reports.MomentEvent })
+func addTry(r *facts.Run, m *result.Mail, u facts.Use) {
+	first := slices.IndexFunc(m.Moments, func(at result.Moment) bool { return at.Kind != result.MomentEvent })
 	at := m.Moments[first].Seconds + facts.Since(u.Last().To, r.AttemptsOf(u.Delivery)[0].From).Seconds()
 	text := either(u.BeforeRepeat, "open failed, before the order was sent again", "open failed for each copy")
-	moments := append(m.Moments, reports.ApplicationMoment{Seconds: at, Kind: reports.MomentEvent, Text: text})
-	slices.SortStableFunc(moments, func(a, b reports.ApplicationMoment) int { return cmp.Compare(a.Seconds, b.Seconds) })
+	moments := append(m.Moments, result.Moment{Seconds: at, Kind: result.MomentEvent, Text: text})
+	slices.SortStableFunc(moments, func(a, b result.Moment) int { return cmp.Compare(a.Seconds, b.Seconds) })
 	m.SetMoments(moments)
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // checkOutage replaces [checks] in a long outage, which makes emails late, and their dates and links old. Its steps end
@@ -27,7 +27,7 @@ func GaveUpInOutage(m *facts.Model, r *facts.Record) bool {
 func lostInLongOutage(r *facts.Run) []finding {
 	o, all := r.LongOutage, facts.Filter(checkMissing(r), func(f finding) bool { return f.exemption == "" })
 	for _, a := range r.MissedReminders() {
-		all = append(all, newFinding(r, absent, cause{}, reports.MailNotArrived, o.Reminded, a.Subject, nil))
+		all = append(all, newFinding(r, absent, cause{}, result.MailNotArrived, o.Reminded, a.Subject, nil))
 	}
 	retriesEnded := facts.Since(r.Closed, o.Last) > 10*o.MaxDelay && (o.Attempts > len(all) || r.PendingJobs() == 0)
 	endedUnderClock := r.ClockMoved() && retriesEnded

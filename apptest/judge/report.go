@@ -8,16 +8,16 @@ import (
 	"time"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/plural"
-	"mailproof/reports"
 )
 
 // reportRun puts a judgement into counts and words. It decides nothing.
-func (j *judgement) reportRun() reports.ApplicationFault {
+func (j *judgement) reportRun() result.Fault {
 	r := j.Run
 	required := r.Fault == facts.LongOutage && r.Outage != 0 // by the file
-	f := reports.ApplicationFault{
+	f := result.Fault{
 		Name: r.Fault, Text: r.Text, Verdict: j.rule.verdict, Reason: j.reason,
 		Witness: r.Witness, Seconds: r.Seconds, Command: r.Command, OfSearch: r.Schedule != nil, Unconfirmed: r.DoubtedBecause,
 		NotApplicable: j.rule.verdict == verify.SkippedRun && (r.Inapplicable || r.Skipped == "") && !required,
@@ -51,7 +51,7 @@ func circumstances(r *facts.Run) string {
 
 func endedBeforeFlood(r *facts.Run) bool { return r.Flood != nil && r.Flood.From == 0 }
 
-func (j *judgement) addCounts(f *reports.ApplicationFault) {
+func (j *judgement) addCounts(f *result.Fault) {
 	count := func(c class) int { return sum(j.findings, of(c)) }
 	flood, waiting := timeFlood(j.Run), sum(j.findings, func(f finding) bool { return f.waits })
 	f.Arrived = len(slices.DeleteFunc(j.Arrived(), func(d facts.Delivery) bool { return d.Optional }))
@@ -72,7 +72,7 @@ func (j *judgement) addCounts(f *reports.ApplicationFault) {
 	}
 }
 
-func (j *judgement) addEmails(f *reports.ApplicationFault) {
+func (j *judgement) addEmails(f *result.Fault) {
 	for _, found := range j.findings {
 		if found.mail != nil && found.class != inconclusive {
 			f.Emails = append(f.Emails, *found.mail)
@@ -85,16 +85,16 @@ func (j *judgement) addEmails(f *reports.ApplicationFault) {
 			f.Delayed, f.DelayedSeconds = f.Delayed+1, max(f.DelayedSeconds, late.took.Seconds())
 		}
 		if late.stepped && !late.overdue {
-			f.Emails = append(f.Emails, mailOf(j.Run, reports.MailDelayed, d.Promise.Recipient, d.Name(), cause{detail: late.String()}, j.AttemptsOf(d)))
+			f.Emails = append(f.Emails, mailOf(j.Run, result.MailDelayed, d.Promise.Recipient, d.Name(), cause{detail: late.String()}, j.AttemptsOf(d)))
 		}
 	}
 	for _, e := range slices.Concat(j.Strangers, j.Others) {
 		reported := slices.ContainsFunc(j.findings, func(f finding) bool { return f.about == e })
 		if !j.IsStaff[e.Recipient] && !j.Emptied(e) && !reported { // their usual copies are no news
-			f.Others = append(f.Others, mailOf(j.Run, reports.MailOther, e.Recipient, e.Subject, cause{}, e.Copies))
+			f.Others = append(f.Others, mailOf(j.Run, result.MailOther, e.Recipient, e.Subject, cause{}, e.Copies))
 		}
 	}
-	slices.SortStableFunc(f.Emails, func(a, b reports.ApplicationMail) int {
+	slices.SortStableFunc(f.Emails, func(a, b result.Mail) int {
 		return cmp.Compare(slices.Index(problems, a.What), slices.Index(problems, b.What))
 	})
 	f.Emails, f.Others = f.Emails[:min(len(f.Emails), maxEmails)], f.Others[:min(len(f.Others), maxEmails)]
@@ -118,7 +118,7 @@ func (j *judgement) groups() (all [][]finding) {
 	return all
 }
 
-func (j *judgement) addCauses(f *reports.ApplicationFault) {
+func (j *judgement) addCauses(f *result.Fault) {
 	for _, group := range j.groups() {
 		first := group[0]
 		if first.verdict == verify.Invalid {
@@ -142,10 +142,10 @@ func (j *judgement) addCauses(f *reports.ApplicationFault) {
 }
 
 // causeOf reports one of the [judgement.groups].
-func (j *judgement) causeOf(group []finding) reports.ApplicationCause {
+func (j *judgement) causeOf(group []finding) result.Cause {
 	first := group[0]
 	usual := j.usualCauses(first)
-	c := reports.ApplicationCause{
+	c := result.Cause{
 		ID: string(first.id), Place: first.place, Finding: title(j.Run, group), Harm: len(defects) - first.id.rank(), Verdict: first.verdict,
 		Advice: union(slices.Clone(usual), forFile(j.Settings, first.shown().advice), j.adviceOnFile(first)), UsualCauses: usual,
 		Command: commandFor(j.Run, first), Pattern: j.patternOf(group),
@@ -203,7 +203,7 @@ func either(first bool, a, b string) string {
 }
 
 // addWait says what is known about the missing emails: not that they are lost.
-func (j *judgement) addWait(f *reports.ApplicationFault) {
+func (j *judgement) addWait(f *result.Fault) {
 	r, longer := j.Run, sum(j.findings, hangs)+sum(j.findings, keepsFailing) > 0
 	longer = longer || slices.ContainsFunc(j.findings, func(f finding) bool { return f.verdict == verify.Undecided && (f.byClock || hasRetry(f)) })
 	say := func(text string) { f.Reason = strings.TrimPrefix(f.Reason+"; "+text, "; ") }
@@ -249,7 +249,7 @@ func (j *judgement) waited() (time.Duration, string) {
 }
 
 // notes are the facts about a run that are no finding.
-func (j *judgement) notes(f reports.ApplicationFault) (notes []string) {
+func (j *judgement) notes(f result.Fault) (notes []string) {
 	r := j.Run
 	note := func(ok bool, format string, values ...any) {
 		if ok {
@@ -296,11 +296,11 @@ func (j *judgement) usualOrders() int {
 const maxEmails = 200
 
 // problems has the worst first.
-var problems = []string{reports.MailUnexpected, reports.MailNotArrived, reports.MailUnusable, reports.MailOrderHangs, reports.MailAvoidable, reports.MailDelayed, reports.MailUnavoidable}
+var problems = []string{result.MailUnexpected, result.MailNotArrived, result.MailUnusable, result.MailOrderHangs, result.MailAvoidable, result.MailDelayed, result.MailUnavoidable}
 
-func mailOf(r *facts.Run, what, recipient, name string, c cause, attempts []facts.Attempt) reports.ApplicationMail {
-	m := reports.ApplicationMail{Recipient: recipient, Name: name, What: what, Detail: c.detail}
-	m.SetMoments(timeline(r, recipient, attempts, c.trigger, what == reports.MailNotArrived || what == reports.MailOrderHangs))
+func mailOf(r *facts.Run, what, recipient, name string, c cause, attempts []facts.Attempt) result.Mail {
+	m := result.Mail{Recipient: recipient, Name: name, What: what, Detail: c.detail}
+	m.SetMoments(timeline(r, recipient, attempts, c.trigger, what == result.MailNotArrived || what == result.MailOrderHangs))
 	m.Dialogue = dialogue(r, attempts)
 	return m
 }

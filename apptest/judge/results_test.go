@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/fixture"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 var update = flag.Bool("update", false, "write the expected results in testdata")
@@ -40,9 +40,9 @@ func requireGolden(t *testing.T, path, got string) {
 }
 
 // pin writes a result with the reason of each run, and the details and the first advice of each finding.
-func pin(name string, result reports.Application) string {
-	text := fmt.Sprintln(name, result.Verdict)
-	for _, f := range result.Faults {
+func pin(name string, res result.Application) string {
+	text := fmt.Sprintln(name, res.Verdict)
+	for _, f := range res.Faults {
 		text += "  " + f.Name + ": " + fixture.Counts(f)
 		for _, c := range f.Causes {
 			text += " [" + strings.TrimSpace(c.ID+" "+c.Place) + "]"

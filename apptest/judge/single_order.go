@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // judgeSingleOrder returns nil if the test has no such run, or if that run cannot show whether the email comes.
@@ -37,7 +37,7 @@ func checkSingleOrder(r *facts.Run) (all []finding) {
 		if d.Promise.Recipient != customer {
 			continue
 		}
-		f := findingIn(r, d, absent, c, reports.MailNotArrived)
+		f := findingIn(r, d, absent, c, result.MailNotArrived)
 		f.mayCome = !nothingWaits || len(r.Emails[customer]) > 0
 		f.waits = f.mayCome
 		all = append(all, f)
@@ -64,8 +64,8 @@ func uncomparedKinds(m *facts.Model, l Learned) string {
 
 // BlocksFaults reports whether something is wrong without a fault that would be blamed on each fault. What only a
 // single order shows would not.
-func BlocksFaults(withoutFaults reports.Application) bool {
-	return slices.ContainsFunc(withoutFaults.Faults, func(f reports.ApplicationFault) bool {
+func BlocksFaults(withoutFaults result.Application) bool {
+	return slices.ContainsFunc(withoutFaults.Faults, func(f result.Fault) bool {
 		return f.Name != facts.SingleOrder && f.Verdict != verify.Pass
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // NoOrder is why the steps of an order cannot be broken.
@@ -110,7 +110,7 @@ func inCase(r *facts.Run, recipient string, c cause) cause {
 func checkHalfDone(r *facts.Run) (all []finding) {
 	c := because(dualWrite, "the order failed after a write was committed, and no email came. If the order exists, its email is lost").as(halfDone)
 	for _, customer := range r.HalfDone() {
-		all = append(all, newFinding(r, inconclusive, inCase(r, customer, c), reports.MailNotArrived, customer, "", r.AttemptsTo[customer]))
+		all = append(all, newFinding(r, inconclusive, inCase(r, customer, c), result.MailNotArrived, customer, "", r.AttemptsTo[customer]))
 	}
 	return all
 }
@@ -127,30 +127,30 @@ func commandFor(r *facts.Run, f finding) string {
 }
 
 // caseResults are the run's cells of the crash table.
-func (j *judgement) caseResults() (all []reports.ApplicationCase) {
+func (j *judgement) caseResults() (all []result.Case) {
 	r := j.Run
 	if r.Breaks == nil || r.Schedule != nil {
 		return nil
 	}
 	for _, c := range r.AllCases() {
-		result := reports.ApplicationCase{Label: c.Label, Result: reports.CaseUntried, Why: c.Untried}
+		res := result.Case{Label: c.Label, Result: result.CaseUntried, Why: c.Untried}
 		if c.Untried == "" {
 			worst := 0
 			for _, f := range j.findings {
 				worst = max(worst, slices.Index(cellOrder, cellOf(j.Run, c, f)))
 			}
-			result.Result, result.Why = cellOrder[worst], c.String()
+			res.Result, res.Why = cellOrder[worst], c.String()
 		}
 		if !j.redone(c) {
-			all = withCell(all, result)
+			all = withCell(all, res)
 		}
 	}
 	return all
 }
 
 // withCell keeps the worse one of a step that fails in two ways.
-func withCell(all []reports.ApplicationCase, c reports.ApplicationCase) []reports.ApplicationCase {
-	i := slices.IndexFunc(all, func(other reports.ApplicationCase) bool { return other.Label == c.Label })
+func withCell(all []result.Case, c result.Case) []result.Case {
+	i := slices.IndexFunc(all, func(other result.Case) bool { return other.Label == c.Label })
 	if i < 0 {
 		return append(all, c)
 	}
@@ -161,19 +161,19 @@ func withCell(all []reports.ApplicationCase, c reports.ApplicationCase) []report
 }
 
 // cellOrder has the worst last.
-var cellOrder = []string{reports.CaseSafe, reports.CaseTwice, reports.CaseUndecided, reports.CaseAvoidable, reports.CaseHangs, reports.CaseUnusable, reports.CaseMissing, reports.CaseUnexpected}
+var cellOrder = []string{result.CaseSafe, result.CaseTwice, result.CaseUndecided, result.CaseAvoidable, result.CaseHangs, result.CaseUnusable, result.CaseMissing, result.CaseUnexpected}
 
 // cells say what a finding of each class means for its case.
 var cells = map[class]string{
-	absent: reports.CaseMissing, unwanted: reports.CaseUnexpected, unusable: reports.CaseUnusable,
-	avoidable: reports.CaseAvoidable, queuedTwice: reports.CaseAvoidable, unavoidable: reports.CaseTwice, inconclusive: reports.CaseUndecided,
-	hung: reports.CaseHangs,
+	absent: result.CaseMissing, unwanted: result.CaseUnexpected, unusable: result.CaseUnusable,
+	avoidable: result.CaseAvoidable, queuedTwice: result.CaseAvoidable, unavoidable: result.CaseTwice, inconclusive: result.CaseUndecided,
+	hung: result.CaseHangs,
 }
 
 // cellOf is what one finding says about a case.
 func cellOf(r *facts.Run, c facts.Case, f finding) string {
 	if f.mail == nil || f.id == lostWithoutFault {
-		return reports.CaseSafe
+		return result.CaseSafe
 	}
 	customer := f.mail.Recipient
 	_, placed := r.CaseOf(customer)
@@ -184,11 +184,11 @@ func cellOf(r *facts.Run, c facts.Case, f finding) string {
 	suspected := f.class == absent && !placed && closest
 	switch {
 	case !c.Met(customer) && !suspected:
-		return reports.CaseSafe
+		return result.CaseSafe
 	case f.mayCome, suspected && f.id == lostUnexplained:
-		return reports.CaseUndecided
+		return result.CaseUndecided
 	}
-	return cmp.Or(cells[f.class], reports.CaseSafe)
+	return cmp.Or(cells[f.class], result.CaseSafe)
 }
 
 // cellOfStop blames one case. What the others have done to an email that waits behind the stop is not known.
@@ -196,11 +196,11 @@ func cellOfStop(r *facts.Run, c facts.Case, f finding) string {
 	stop, _ := r.StopCase()
 	switch {
 	case c.From == stop.From && !f.mayCome:
-		return reports.CaseMissing
+		return result.CaseMissing
 	case c.From == stop.From, c.Met(f.mail.Recipient):
-		return reports.CaseUndecided
+		return result.CaseUndecided
 	}
-	return reports.CaseSafe
+	return result.CaseSafe
 }
 
 func whyMissingInChain(r *facts.Run, recipient string) cause {

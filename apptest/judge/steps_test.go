@@ -12,17 +12,18 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
+	"mailproof/apptest/testreport"
 )
 
 func TestTheCrashTableMarksTheGap(t *testing.T) {
 	t.Parallel()
 	s := fixture.ReadCase(t, savedRecords+"dual-write.json.gz")
-	result := Conclude(s.Learned, s.Records)
-	table := result.CrashTables()[0].String()
+	res := Conclude(s.Learned, s.Records)
+	table := res.CrashTables()[0].String()
 	require.Regexp(t, `web: COMMIT +ok +MISSING +- +ok +- +INSERT orders\n`, table)
 	require.Regexp(t, `web: Redis LPUSH +MISSING +ok +- +MISSING`, table)
-	found := result.Distinct()[0]
+	found := res.Distinct()[0]
 	require.Len(t, found.Faults, 4, "all faults that show one gap are one finding")
 	require.Contains(t, found.Example.Command, "--only killed-before-step --step 'web: Redis LPUSH'")
 	require.Regexp(t, `--within \d+m --step 'web: Redis LPUSH'$`, found.Example.LongerCommand)
@@ -31,8 +32,8 @@ func TestTheCrashTableMarksTheGap(t *testing.T) {
 	require.Empty(t, found.Example.UsualCauses, "the step proves the cause")
 
 	dir := t.TempDir()
-	result.Steps[0].Detail = "<script>"
-	require.NoError(t, reports.WriteApplication(dir, result))
+	res.Steps[0].Detail = "<script>"
+	require.NoError(t, testreport.Write(dir, res))
 	page, err := os.ReadFile(filepath.Join(dir, "index.html"))
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)>COMMIT<small>&lt;script&gt;.*class="gap fail"[^>]*>web is killed between COMMIT and Redis LPUSH.*>Redis LPUSH<`, string(page))
@@ -45,15 +46,15 @@ func TestRunsThatLearnedDifferentStepsShareOneTable(t *testing.T) {
 	run := func(fault string, steps ...faults.Step) Record {
 		return Record{Fault: fault, Orders: []record.Order{{}}, Breaks: &record.Breaks{Steps: steps}}
 	}
-	result := reports.Application{Faults: []reports.ApplicationFault{
-		{Name: faults.StepSlow, Cases: []reports.ApplicationCase{{Label: "shop: COMMIT", Result: reports.CaseMissing}}},
+	res := result.Application{Faults: []result.Fault{
+		{Name: faults.StepSlow, Cases: []result.Case{{Label: "shop: COMMIT", Result: result.CaseMissing}}},
 	}}
-	untested := addStepRows(&result, []Record{
+	untested := addStepRows(&res, []Record{
 		run(faults.KilledBeforeStep, order, claim, step("INSERT metrics", "")), run(faults.StepFails, order, claim), run(faults.StepSlow, step("COMMIT", "UPDATE emails")),
 	})
-	require.Len(t, result.Steps, 2, "the timer's write is left out")
-	require.Equal(t, reports.CaseUntried, result.Steps[0].Cells[4].Result)
-	require.Equal(t, reports.CaseMissing, result.Steps[1].Cells[4].Result, "that run's COMMIT is the claim")
+	require.Len(t, res.Steps, 2, "the timer's write is left out")
+	require.Equal(t, result.CaseUntried, res.Steps[0].Cells[4].Result)
+	require.Equal(t, result.CaseMissing, res.Steps[1].Cells[4].Result, "that run's COMMIT is the claim")
 	require.Equal(t, []string{"step-slow at shop: COMMIT (that run did not see this step)"}, untested)
 }
 
@@ -61,18 +62,18 @@ func TestStepsThatWereNotTriedAreSaidOnce(t *testing.T) {
 	t.Parallel()
 	var (
 		breaks record.Breaks
-		cases  []reports.ApplicationCase
+		cases  []result.Case
 	)
 	for _, name := range []string{"A", "B", "C", "D", "E"} {
 		breaks.Steps = append(breaks.Steps, faults.Step{Process: "worker", Name: name})
-		cases = append(cases, reports.ApplicationCase{Label: "worker: " + name, Result: reports.CaseUntried, Why: faults.NoCustomerLeft})
+		cases = append(cases, result.Case{Label: "worker: " + name, Result: result.CaseUntried, Why: faults.NoCustomerLeft})
 	}
-	result := reports.Application{Faults: []reports.ApplicationFault{{Name: faults.StepFails, Cases: cases}, {Name: faults.StepSlow, Cases: cases}}}
+	res := result.Application{Faults: []result.Fault{{Name: faults.StepFails, Cases: cases}, {Name: faults.StepSlow, Cases: cases}}}
 	orders := make([]record.Order, 12)
 	require.Equal(t, []string{
 		"step-fails, step-slow at worker: A, worker: B, worker: C, and 2 more (the file sets orders: 12)",
 		"cancelled-at-step at worker: E (the order did not reach this step)",
-	}, addStepRows(&result, []Record{
+	}, addStepRows(&res, []Record{
 		{Fault: faults.StepFails, Orders: orders, Breaks: &breaks},
 		{Fault: faults.StepSlow, Orders: orders, Breaks: &breaks, NoMoreOrders: "the file sets orders: 12"},
 		{Fault: faults.CancelledAtStep, Orders: orders, Breaks: &record.Breaks{Uncancelled: []string{"worker: E: the order did not reach this step"}}},

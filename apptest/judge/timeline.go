@@ -9,8 +9,8 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/fakes/ledger"
-	"mailproof/reports"
 )
 
 // maxAttempts limits those of a timeline.
@@ -27,7 +27,7 @@ type moment struct {
 
 // timeline lists the attempts of one email, and what happened meanwhile. For one that is missing, it
 // goes on to the end of the run.
-func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger *facts.Attempt, missing bool) []reports.ApplicationMoment {
+func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger *facts.Attempt, missing bool) []result.Moment {
 	var all []moment
 	start, end := r.Began, r.Closed
 	if len(attempts) > 0 {
@@ -43,29 +43,29 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 			start = o.From
 		}
 		if o.Hung {
-			all = append(all, moment{at: o.To, kind: reports.MomentEvent, text: "mailproof killed the order, which had not ended"})
+			all = append(all, moment{at: o.To, kind: result.MomentEvent, text: "mailproof killed the order, which had not ended"})
 		} else if o.Failed != "" {
-			all = append(all, moment{at: o.To, kind: reports.MomentEvent, text: "the order failed"})
+			all = append(all, moment{at: o.To, kind: result.MomentEvent, text: "the order failed"})
 		} else if missing || r.Resent(recipient) {
-			all = append(all, moment{at: o.To, kind: reports.MomentEvent, text: "the order succeeded"})
+			all = append(all, moment{at: o.To, kind: result.MomentEvent, text: "the order succeeded"})
 		}
 	}
 	for _, p := range facts.Filter(r.Repeats, func(p record.Repeat) bool { return p.Email == recipient }) {
-		all = append(all, moment{at: p.From, kind: reports.MomentEvent, text: describeRepeat(p) + either(p.Failed == "", ", and succeeded", either(p.Hung, ", and did not end", ", and failed"))})
+		all = append(all, moment{at: p.From, kind: result.MomentEvent, text: describeRepeat(p) + either(p.Failed == "", ", and succeeded", either(p.Hung, ", and did not end", ", and failed"))})
 	}
 	if c, ok := r.CancelOf(recipient); ok && c.To != 0 {
-		all = append(all, moment{at: c.To, kind: reports.MomentEvent, text: "the cancellation " + either(facts.Acknowledged(c), "was acknowledged", "failed")})
+		all = append(all, moment{at: c.To, kind: result.MomentEvent, text: "the cancellation " + either(facts.Acknowledged(c), "was acknowledged", "failed")})
 	}
 	for i, a := range attempts {
-		kind := either(a.Stored, reports.MomentStored, reports.MomentNotStored)
+		kind := either(a.Stored, result.MomentStored, result.MomentNotStored)
 		if i < maxAttempts-1 || i == len(attempts)-1 {
 			if opened, waited, late := r.LateGreeting(a); late {
 				text := fmt.Sprintf("the connection of attempt %d is opened, and waits %.2f s for the greeting", i+1, waited.Seconds())
-				all = append(all, moment{at: opened, kind: reports.MomentEvent, text: text})
+				all = append(all, moment{at: opened, kind: result.MomentEvent, text: text})
 			}
 			at, interrupted := outcomeAt(r, a)
 			if interrupted {
-				all = append(all, moment{at: a.From, kind: reports.MomentEvent, text: fmt.Sprintf("attempt %d begins", i+1)})
+				all = append(all, moment{at: a.From, kind: result.MomentEvent, text: fmt.Sprintf("attempt %d begins", i+1)})
 			}
 			all = append(all, moment{at: at, kind: kind, text: fmt.Sprintf("attempt %d: %s", i+1, describe(a)+howLong(r, a, attempts[i+1:])), sender: describeSender(r, a)})
 		}
@@ -74,22 +74,22 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 		}
 	}
 	if len(attempts) == 0 && len(all) == 0 {
-		all = append(all, moment{at: start, kind: reports.MomentEvent, text: "the workload began"})
+		all = append(all, moment{at: start, kind: result.MomentEvent, text: "the workload began"})
 	}
 	if trigger != nil && !hasAttempt(attempts, *trigger) {
-		all = append(all, moment{at: trigger.From, kind: reports.MomentNotStored, text: describeOther(*trigger, recipient), sender: describeSender(r, *trigger)})
+		all = append(all, moment{at: trigger.From, kind: result.MomentNotStored, text: describeOther(*trigger, recipient), sender: describeSender(r, *trigger)})
 	}
 	if a, ok := r.UnnamedBefore(recipient, attempts); ok && trigger == nil && !missing { // for a missing one, they follow the timeline
-		all = append(all, moment{at: a.From, kind: reports.MomentEvent, text: unnamedFailed + ": " + describe(a), sender: describeSender(r, a)})
+		all = append(all, moment{at: a.From, kind: result.MomentEvent, text: unnamedFailed + ": " + describe(a), sender: describeSender(r, a)})
 	}
 	if r.WaitedWhileRefused(recipient, attempts) {
-		all = append(all, moment{at: r.Repaired, kind: reports.MomentEvent, text: "the mail server stopped refusing connections"})
+		all = append(all, moment{at: r.Repaired, kind: result.MomentEvent, text: "the mail server stopped refusing connections"})
 	}
 	if p, ok := r.CaseOf(recipient); ok { // what came later was meant for other customers
 		start, end = min(start, p.From), min(end, p.To+facts.RecordingTime.Nanoseconds())
 		if p.AtStep() {
 			ownSQL := p.Fails() && p.Row().SQL != "" && p.Row().Detail == "" // the table has the writes of a COMMIT
-			all = append(all, moment{at: p.From, kind: reports.MomentEvent, text: p.String() + either(ownSQL, " ("+p.Row().SQL+")", "")})
+			all = append(all, moment{at: p.From, kind: result.MomentEvent, text: p.String() + either(ownSQL, " ("+p.Row().SQL+")", "")})
 		}
 		if !p.Overtakes(recipient) {
 			all = append(all, overtakingMoments(r, p)...)
@@ -97,17 +97,17 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	}
 	chain, _ := r.ChainOf(recipient)
 	for _, f := range chain.Faults {
-		all = append(all, moment{at: f.From, kind: reports.MomentEvent, text: f.Text})
+		all = append(all, moment{at: f.From, kind: result.MomentEvent, text: f.Text})
 	}
 	behindStop := missing && slices.Contains(r.StoppedCustomers(), recipient)
 	if stop, ok := r.StopCase(); ok && behindStop && !stop.Met(recipient) {
-		all = append(all, moment{at: stop.From, kind: reports.MomentEvent, text: stop.String()})
+		all = append(all, moment{at: stop.From, kind: result.MomentEvent, text: stop.String()})
 	}
 	for _, e := range r.ProcessEvents {
 		during := e.At >= start && e.At <= end
 		hasRoom := during && len(all) < 2*maxAttempts
 		if hasRoom && !r.Routine(e) && !r.InCrashLoop(e, start) {
-			all = append(all, moment{at: e.At, kind: reports.MomentEvent, text: strings.TrimSpace(e.Process + " " + string(e.Kind))})
+			all = append(all, moment{at: e.At, kind: result.MomentEvent, text: strings.TrimSpace(e.Process + " " + string(e.Kind))})
 		}
 	}
 	if missing { // it was awaited beyond its own case
@@ -116,15 +116,15 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	steps := slices.DeleteFunc(slices.Clone(r.Steps), func(s record.Step) bool { return s.At < start || s.At > end })
 	if len(steps) > 0 && (!missing || r.ClockMoved()) {
 		last := steps[len(steps)-1]
-		all = append(all, moment{at: last.At, kind: reports.MomentEvent, text: "the application's clock had been moved forward by " + About(last.Ahead-r.ClockAhead(start))})
+		all = append(all, moment{at: last.At, kind: result.MomentEvent, text: "the application's clock had been moved forward by " + About(last.Ahead-r.ClockAhead(start))})
 		if missing { // the last step is not the end of the wait
-			all = append(all, moment{at: r.Closed, kind: reports.MomentEvent, text: "the run ended"})
+			all = append(all, moment{at: r.Closed, kind: result.MomentEvent, text: "the run ended"})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b moment) int { return cmp.Compare(a.at, b.at) })
-	moments := make([]reports.ApplicationMoment, len(all))
+	moments := make([]result.Moment, len(all))
 	for i, m := range all {
-		moments[i] = reports.ApplicationMoment{Seconds: time.Duration(m.at - all[0].at).Seconds(), Kind: m.kind, Text: m.text, Sender: m.sender}
+		moments[i] = result.Moment{Seconds: time.Duration(m.at - all[0].at).Seconds(), Kind: m.kind, Text: m.text, Sender: m.sender}
 	}
 	return moments
 }
@@ -137,9 +137,9 @@ func overtakingMoments(r *facts.Run, p facts.Case) []moment {
 		return nil
 	}
 	return []moment{
-		{at: order.From, kind: reports.MomentEvent, text: p.Overtaker + " orders meanwhile"},
-		{at: stored.From, kind: reports.MomentEvent, text: "the email of that later order is sent"},
-		{at: p.To, kind: reports.MomentEvent, text: p.Row().Name + " goes on"},
+		{at: order.From, kind: result.MomentEvent, text: p.Overtaker + " orders meanwhile"},
+		{at: stored.From, kind: result.MomentEvent, text: "the email of that later order is sent"},
+		{at: p.To, kind: result.MomentEvent, text: p.Row().Name + " goes on"},
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // usualCauses are those of a finding's symptom that the application can have. A cause that fits its timeline comes
@@ -59,7 +59,7 @@ func (j *judgement) followsOtherFailures(f finding) bool {
 
 // followsLostStepReply reports whether an email is missing, for no proved cause, after the reply to one of its steps was lost.
 func (j *judgement) followsLostStepReply(f finding) bool {
-	unprovedLoss := f.mail != nil && f.mail.What == reports.MailNotArrived && len(f.shown().usual) > 0
+	unprovedLoss := f.mail != nil && f.mail.What == result.MailNotArrived && len(f.shown().usual) > 0
 	if !unprovedLoss || !j.LosesStepReplies() {
 		return false
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/apptest"
+	"mailproof/apptest/result"
+	"mailproof/apptest/testreport"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
@@ -88,44 +90,44 @@ func checkRun(ctx context.Context, out io.Writer, dir string, saved summary.Run,
 
 // checkTest evaluates a run of "mailproof test" again.
 func checkTest(out io.Writer, dir string) error {
-	var result reports.Application
-	if err := readSummary(dir, &result); err != nil {
+	var res result.Application
+	if err := readSummary(dir, &res); err != nil {
 		return err
 	}
 	show, files := newTestScreen(out), notWritten
 	again, err := apptest.Check(dir)
 	switch {
-	case result.Error != "" && len(result.Faults) == 0:
-		show.say("nothing was evaluated again: the test ended with this error before its first result:\n" + result.Error)
+	case res.Error != "" && len(res.Faults) == 0:
+		show.say("nothing was evaluated again: the test ended with this error before its first result:\n" + res.Error)
 	case errors.Is(err, fs.ErrNotExist) && !hasRecords(dir):
 		show.say("nothing was evaluated again: the folder holds no records, as after a test by an earlier release. This is its saved result.")
 	case err != nil:
 		return fmt.Errorf("%w; the files in the folder stay as they were", err)
 	default:
-		if result, err = withSavedDetails(again, result); err != nil {
+		if res, err = withSavedDetails(again, res); err != nil {
 			return err
 		}
-		if files, err = written(out, dir, reports.WriteApplication(dir, result)); err != nil {
+		if files, err = written(out, dir, testreport.Write(dir, res)); err != nil {
 			return err
 		}
 	}
-	for _, f := range result.Faults {
+	for _, f := range res.Faults {
 		show.done(f)
 	}
-	show.end(result, files)
-	return finished(result.Verdict.ExitCode())
+	show.end(res, files)
+	return finished(res.Verdict.ExitCode())
 }
 
 // withSavedDetails adds to a result what the records do not hold. A fault without a record is an
 // error, because it may have been the one that failed.
-func withSavedDetails(again, saved reports.Application) (reports.Application, error) {
+func withSavedDetails(again, saved result.Application) (result.Application, error) {
 	again.File, again.Command, again.Seconds, again.Jobs = saved.File, saved.Command, saved.Seconds, saved.Jobs
 	again.Version, again.Error = saved.Version, saved.Error
 	again.Unfinished = saved.Unfinished
 	ofFaults := verify.SkippedRun
 	for _, then := range saved.Faults {
 		ofFaults = verify.Worse(ofFaults, then.Verdict)
-		i := slices.IndexFunc(again.Faults, func(f reports.ApplicationFault) bool { return f.Name == then.Name })
+		i := slices.IndexFunc(again.Faults, func(f result.Fault) bool { return f.Name == then.Name })
 		if i < 0 {
 			return again, fmt.Errorf("the record of the fault %q (%s) is missing; the files in the folder stay as they were", then.Name, then.Verdict)
 		}

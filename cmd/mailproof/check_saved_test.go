@@ -15,6 +15,8 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/result"
+	"mailproof/apptest/testreport"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -73,7 +75,7 @@ func TestCheckNamesOnlyAReportThatItWrote(t *testing.T) {
 }
 
 // runOfTest saves the records of a case as "mailproof test" does.
-func runOfTest(t *testing.T, name string) (string, reports.Application) {
+func runOfTest(t *testing.T, name string) (string, result.Application) {
 	t.Helper()
 	packed, err := os.ReadFile(filepath.Join("..", "..", "apptest", "judge", "testdata", "records", name+".json.gz"))
 	require.NoError(t, err)
@@ -95,9 +97,9 @@ func runOfTest(t *testing.T, name string) (string, reports.Application) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), body, 0o644))
 	}
-	result := judge.Conclude(run.Learned, run.Records)
-	require.NoError(t, reports.WriteApplication(dir, result))
-	return dir, result
+	res := judge.Conclude(run.Learned, run.Records)
+	require.NoError(t, testreport.Write(dir, res))
+	return dir, res
 }
 
 func TestCheckEvaluatesTheRecordsOfATestAgain(t *testing.T) {

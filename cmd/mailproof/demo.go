@@ -20,9 +20,10 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/apptest/application"
+	"mailproof/apptest/result"
+	"mailproof/apptest/testreport"
 	"mailproof/cmd/mailproof/internal/shop"
 	"mailproof/harness/infra/guardian"
-	"mailproof/reports"
 )
 
 const (
@@ -111,7 +112,7 @@ func (d demo) run(ctx context.Context, out io.Writer) (err error) {
 
 	// Both tests mostly wait, so they run at the same time. The screen follows the first.
 	var (
-		fixed  reports.Application
+		fixed  result.Application
 		failed error
 		beside sync.WaitGroup
 	)
@@ -137,23 +138,23 @@ func (d demo) run(ctx context.Context, out io.Writer) (err error) {
 //
 // The shop has no network of its own, which many machines do not allow. It needs none: it only
 // connects to the fake mail server, and only writes to $RUN_DIR.
-func (d demo) test(ctx context.Context, work, name string, begin func(name, text string), progress func(string)) (reports.Application, error) {
+func (d demo) test(ctx context.Context, work, name string, begin func(name, text string), progress func(string)) (result.Application, error) {
 	dir := filepath.Join(work, name)
 	file, err := d.describe(dir, name)
 	if err != nil {
-		return reports.Application{}, fmt.Errorf("describe the %s shop: %w", name, err)
+		return result.Application{}, fmt.Errorf("describe the %s shop: %w", name, err)
 	}
-	result, err := apptest.Run(ctx, apptest.Config{
+	res, err := apptest.Run(ctx, apptest.Config{
 		File: file, Dir: dir, Seed: d.seed, Only: []string{demoBugs[0].fault, demoBugs[1].fault},
-		Begin: begin, Progress: progress, Done: func(reports.ApplicationFault) {}, Again: func(string) string { return "" },
+		Begin: begin, Progress: progress, Done: func(result.Fault) {}, Again: func(string) string { return "" },
 	})
 	if err != nil {
-		return result, fmt.Errorf("test the %s shop: %w", name, err)
+		return res, fmt.Errorf("test the %s shop: %w", name, err)
 	}
-	result.File, result.Command = "the demo's "+name+" shop", d.again
-	result.NotTested = append(result.NotTested, "the other faults (the demo has two)")
-	result.Notes = slices.DeleteFunc(result.Notes, func(note string) bool { return strings.Contains(note, "libfaketime") }) // it would not help
-	return result, reports.WriteApplication(dir, result)
+	res.File, res.Command = "the demo's "+name+" shop", d.again
+	res.NotTested = append(res.NotTested, "the other faults (the demo has two)")
+	res.Notes = slices.DeleteFunc(res.Notes, func(note string) bool { return strings.Contains(note, "libfaketime") }) // it would not help
+	return res, testreport.Write(dir, res)
 }
 
 // describe writes the mailproof.yaml of a shop, and reads it as any other.

@@ -9,17 +9,17 @@ import (
 	"slices"
 	"strings"
 
+	"mailproof/apptest/result"
 	"mailproof/fakes/cli"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
-	"mailproof/reports"
 )
 
 // demoBug is a bug of the buggy shop, and the fault that shows it.
 type demoBug struct {
 	fault            string
 	breaks, bug, fix string
-	shown            func(reports.ApplicationFault) bool
+	shown            func(result.Fault) bool
 }
 
 var demoBugs = []demoBug{{
@@ -27,26 +27,26 @@ var demoBugs = []demoBug{{
 	breaks: `The mail server replies to some emails with "try again later".`,
 	bug:    "when the ticket fails, the shop repeats the whole order.",
 	fix:    "the shop repeats only the email that failed.",
-	shown:  func(f reports.ApplicationFault) bool { return f.Avoidable > 0 },
+	shown:  func(f result.Fault) bool { return f.Avoidable > 0 },
 }, {
 	fault:  "killed-before-storing",
 	breaks: "The shop is killed while it sends, and is started again.",
 	bug:    "the shop marks an order as done before it sends the emails.",
 	fix:    "the shop marks an email after the mail server has accepted it.",
-	shown:  func(f reports.ApplicationFault) bool { return f.Lost > 0 },
+	shown:  func(f result.Fault) bool { return f.Lost > 0 },
 }}
 
 // in returns the run of the bug's fault, and false if the test ended before it.
-func (b demoBug) in(result reports.Application) (reports.ApplicationFault, bool) {
-	i := slices.IndexFunc(result.Faults, func(f reports.ApplicationFault) bool { return f.Name == b.fault })
+func (b demoBug) in(res result.Application) (result.Fault, bool) {
+	i := slices.IndexFunc(res.Faults, func(f result.Fault) bool { return f.Name == b.fault })
 	if i < 0 {
-		return reports.ApplicationFault{}, false
+		return result.Fault{}, false
 	}
-	return result.Faults[i], true
+	return res.Faults[i], true
 }
 
-func (b demoBug) found(result reports.Application) bool {
-	f, _ := b.in(result)
+func (b demoBug) found(res result.Application) bool {
+	f, _ := b.in(res)
 	return f.Verdict == verify.Fail && b.shown(f)
 }
 
@@ -61,17 +61,17 @@ moment, and counts what the customers receive. No email leaves this machine.
 1. The buggy shop (the test takes about 20 s)`, orders))
 }
 
-func (s demoScreen) buggy(result reports.Application) {
-	s.faults(result, func(b demoBug, f reports.ApplicationFault) {
-		if b.found(result) {
+func (s demoScreen) buggy(res result.Application) {
+	s.faults(res, func(b demoBug, f result.Fault) {
+		if b.found(res) {
 			s.indented(6, "The bug: "+b.bug)
 		}
 	})
 }
 
-func (s demoScreen) fixed(result reports.Application) {
+func (s demoScreen) fixed(res result.Application) {
 	s.say("\n2. The fixed shop, with the same faults")
-	s.faults(result, func(b demoBug, f reports.ApplicationFault) {
+	s.faults(res, func(b demoBug, f result.Fault) {
 		if f.Verdict == verify.Pass {
 			s.indented(6, "The fix: "+b.fix)
 		}
@@ -79,11 +79,11 @@ func (s demoScreen) fixed(result reports.Application) {
 }
 
 // faults prints each run: what broke, what the customers received, and one timeline.
-func (s demoScreen) faults(result reports.Application, explain func(demoBug, reports.ApplicationFault)) {
+func (s demoScreen) faults(res result.Application, explain func(demoBug, result.Fault)) {
 	for _, b := range demoBugs {
-		f, ran := b.in(result)
+		f, ran := b.in(res)
 		if !ran {
-			s.line("\n" + s.screen.paint(result.Verdict) + "  " + visible.Text(result.Headline()))
+			s.line("\n" + s.screen.paint(res.Verdict) + "  " + visible.Text(res.Headline()))
 			return
 		}
 		s.line("\n" + s.screen.paint(f.Verdict) + "  " + b.breaks)
@@ -99,7 +99,7 @@ func (s demoScreen) faults(result reports.Application, explain func(demoBug, rep
 }
 
 // received says what the customers got in a run.
-func received(f reports.ApplicationFault) string {
+func received(f result.Fault) string {
 	if f.Verdict != verify.Pass && f.Verdict != verify.Fail {
 		return f.Said()
 	}
@@ -117,7 +117,7 @@ func received(f reports.ApplicationFault) string {
 }
 
 // conclude names the reports in dir. Its error says that the results are not those of the two shops.
-func (s demoScreen) conclude(buggy, fixed reports.Application, dir, binary string) error {
+func (s demoScreen) conclude(buggy, fixed result.Application, dir, binary string) error {
 	s.say("\n" + reportLine(filepath.Join(dir, buggyShop)) + "\n        " + filepath.Join(dir, fixedShop, "index.html"))
 	if fixed.Verdict != verify.Pass || slices.ContainsFunc(demoBugs, func(b demoBug) bool { return !b.found(buggy) }) {
 		return cli.Verdict{

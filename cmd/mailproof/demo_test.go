@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // demoIn is "mailproof demo" in dir, with nothing on its PATH.
@@ -46,10 +46,10 @@ func TestTheDemoFindsBothBugsAndPassesTheFixedShop(t *testing.T) {
 		folder := filepath.Join("runs", "demo", "latest", shop)
 		require.Contains(t, out.String(), filepath.Join(folder, "index.html"))
 		require.FileExists(t, filepath.Join(dir, folder, "index.html"))
-		result, err := apptest.Check(filepath.Join(dir, folder))
+		res, err := apptest.Check(filepath.Join(dir, folder))
 		require.NoError(t, err)
 		var got [][3]int
-		for _, f := range result.Faults {
+		for _, f := range res.Faults {
 			got = append(got, [3]int{f.Arrived, f.Lost, f.Avoidable})
 		}
 		require.Equal(t, want, got, shop)
@@ -94,19 +94,19 @@ func TestTheDemoSavesElsewhereIfItsFolderCannotBeWritten(t *testing.T) {
 
 func TestTheDemoClaimsOnlyWhatItHasSeen(t *testing.T) {
 	t.Parallel()
-	result := func(verdict verify.Verdict, avoidable, lost int) reports.Application {
-		return reports.Application{Verdict: verdict, Faults: []reports.ApplicationFault{
+	res := func(verdict verify.Verdict, avoidable, lost int) result.Application {
+		return result.Application{Verdict: verdict, Faults: []result.Fault{
 			{Name: demoBugs[0].fault, Verdict: verdict, Avoidable: avoidable}, {Name: demoBugs[1].fault, Verdict: verdict, Lost: lost},
 		}}
 	}
 	for name, c := range map[string]struct {
-		buggy, fixed      reports.Application
+		buggy, fixed      result.Application
 		code, bugs, fixes int
 	}{
-		"as it should be":          {result(verify.Fail, 1, 1), result(verify.Pass, 0, 0), 0, 2, 2},
-		"a FAIL without the loss":  {result(verify.Fail, 1, 0), result(verify.Pass, 0, 0), 2, 1, 2},
-		"the fixed shop fails":     {result(verify.Fail, 1, 1), result(verify.Fail, 0, 1), 2, 2, 0},
-		"a failure without faults": {reports.Application{Verdict: verify.Fail}, result(verify.Pass, 0, 0), 2, 0, 2},
+		"as it should be":          {res(verify.Fail, 1, 1), res(verify.Pass, 0, 0), 0, 2, 2},
+		"a FAIL without the loss":  {res(verify.Fail, 1, 0), res(verify.Pass, 0, 0), 2, 1, 2},
+		"the fixed shop fails":     {res(verify.Fail, 1, 1), res(verify.Fail, 0, 1), 2, 2, 0},
+		"a failure without faults": {result.Application{Verdict: verify.Fail}, res(verify.Pass, 0, 0), 2, 0, 2},
 	} {
 		var out strings.Builder
 		show := demoScreen{newTestScreen(&out)}

@@ -20,6 +20,7 @@ import (
 	"mailproof/apptest/baseline"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -146,7 +147,7 @@ func TestSavedRunsOfTestKeepTheirVerdictsWhenEvaluatedAgain(t *testing.T) {
 		"7a906158-test": verify.Pass,
 	} {
 		dir := savedRun(t, name)
-		var saved, again reports.Application
+		var saved, again result.Application
 		require.NoError(t, readSummary(dir, &saved))
 		code, out := exitOf(t, "check", dir)
 		require.Equal(t, verdict.ExitCode(), code, out)

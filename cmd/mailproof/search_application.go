@@ -16,10 +16,11 @@ import (
 	"mailproof/apptest"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
+	"mailproof/apptest/testreport"
 	"mailproof/fakes/cli"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
-	"mailproof/reports"
 	"mailproof/scenarios/search"
 )
 
@@ -68,24 +69,24 @@ func (f searchFlags) searchApplication(ctx context.Context, binary, path string,
 	if err != nil {
 		return errors.Join(context.Cause(ctx), err, session.Close())
 	}
-	result, runErr := a.run(ctx, &search.Application{
+	res, runErr := a.run(ctx, &search.Application{
 		Subject: session, Menu: session.Menu, Dir: dir, Seed: a.flags.seed, Parallel: session.Parallel,
 		Say: screen.say, Again: a.replayCommand,
 	})
 	closeErr := session.Close()
 
 	// The report is written and shown also after an error.
-	result.File = path
-	result.Command = a.ownCommand()
-	result.Seconds = time.Since(began).Seconds()
-	result.Search.Seconds = result.Seconds
-	writeErr := reports.WriteApplication(dir, result)
+	res.File = path
+	res.Command = a.ownCommand()
+	res.Seconds = time.Since(began).Seconds()
+	res.Search.Seconds = res.Seconds
+	writeErr := testreport.Write(dir, res)
 	linkErr := linkLatest(dir)
-	screen.end(result, reportLine(filepath.Join(a.flags.out, "latest")))
+	screen.end(res, reportLine(filepath.Join(a.flags.out, "latest")))
 	if err := errors.Join(runErr, closeErr, writeErr, linkErr); err != nil {
 		return err
 	}
-	return finished(result.Verdict.ExitCode())
+	return finished(res.Verdict.ExitCode())
 }
 
 // loadInput reads the application's file and the given schedule, and checks the flags. A replay takes its
@@ -138,12 +139,12 @@ func (a *applicationSearch) openSession(ctx context.Context, dir string, screen 
 }
 
 // run returns a whole result also after an error or an interruption.
-func (a *applicationSearch) run(ctx context.Context, s *search.Application) (reports.Application, error) {
+func (a *applicationSearch) run(ctx context.Context, s *search.Application) (result.Application, error) {
 	withoutFaults := s.Subject.Conclude()
 	if judge.BlocksFaults(withoutFaults) {
-		result := s.Report()
-		result.NotTested = []string{"any fault (first fix what is wrong without one)"}
-		return result, nil
+		res := s.Report()
+		res.NotTested = []string{"any fault (first fix what is wrong without one)"}
+		return res, nil
 	}
 	var err error
 	if a.isReplay() {
@@ -151,18 +152,18 @@ func (a *applicationSearch) run(ctx context.Context, s *search.Application) (rep
 	} else {
 		err = a.drawAndShrink(ctx, s)
 	}
-	result := s.Report()
+	res := s.Report()
 	switch {
 	case ctx.Err() != nil:
-		result.Verdict = verify.Worse(result.Verdict, verify.Undecided)
-		result.Search.Reason = "it was interrupted"
-		result.Search.Left = true
+		res.Verdict = verify.Worse(res.Verdict, verify.Undecided)
+		res.Search.Reason = "it was interrupted"
+		res.Search.Left = true
 	case err != nil:
-		result.Verdict = verify.Worse(result.Verdict, verify.HarnessError)
-		result.Search.Reason = err.Error()
+		res.Verdict = verify.Worse(res.Verdict, verify.HarnessError)
+		res.Search.Reason = err.Error()
 	}
-	result.Search.Verdict = result.Verdict
-	return result, errors.Join(context.Cause(ctx), err)
+	res.Search.Verdict = res.Verdict
+	return res, errors.Join(context.Cause(ctx), err)
 }
 
 // replay runs the given schedule. If that fails, it is shrunk only with --shrink.

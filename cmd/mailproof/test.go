@@ -24,12 +24,13 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/apptest/snapshot"
+	"mailproof/apptest/testreport"
 	"mailproof/fakes/cli"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
 	"mailproof/internal/visible"
-	"mailproof/reports"
 )
 
 type testFlags struct {
@@ -281,7 +282,7 @@ func (f testFlags) serve(ctx context.Context, binary, path string) {
 }
 
 // test runs the faults side by side, if each can have a network of its own.
-func (f testFlags) test(ctx context.Context, c apptest.Config, say func(string)) (reports.Application, error) {
+func (f testFlags) test(ctx context.Context, c apptest.Config, say func(string)) (result.Application, error) {
 	if jobs := f.ownNetworks(c, say); jobs != nil {
 		return apptest.RunJobs(ctx, c, *jobs)
 	}
@@ -322,60 +323,60 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	c = apptest.WithInterim(c, func(now apptest.Interim) {
 		now.Result.Seconds = time.Since(show.began).Seconds()
 		// After a second signal or a kill, this is the report. An error recurs at the end, and is returned there.
-		_ = errors.Join(reports.WriteApplication(dir, f.complete(now.Result, c, binary, path)), link())
+		_ = errors.Join(testreport.Write(dir, f.complete(now.Result, c, binary, path)), link())
 		if !now.Last { // or the last screen follows at once
 			show.news(now.Result)
 		}
 	})
-	result, err := f.test(ctx, c, show.say)
+	res, err := f.test(ctx, c, show.say)
 	show.clear()
 	if ctx.Err() != nil {
 		err = errors.Join(context.Cause(ctx), err)
 	}
-	if len(result.Faults) == 0 && err != nil {
-		result.File, result.Command = path, c.Again("")
+	if len(res.Faults) == 0 && err != nil {
+		res.File, res.Command = path, c.Again("")
 		notTestable := errors.Is(err, apptest.ErrNotTestable) && ctx.Err() == nil
-		if err = errors.Join(err, reportUnstarted(dir, result, err)); notTestable {
+		if err = errors.Join(err, reportUnstarted(dir, res, err)); notTestable {
 			return cli.Verdict{Code: verify.Invalid.ExitCode(), Text: visible.Text(err.Error())}
 		}
 		return err
 	}
 	if err != nil && ctx.Err() == nil {
-		result.Error = err.Error()
+		res.Error = err.Error()
 	}
-	result = f.complete(result, c, binary, path)
-	err = errors.Join(err, saveReport(dir, result))
-	show.end(result, reportLine(filepath.Join(f.out, "latest")))
+	res = f.complete(res, c, binary, path)
+	err = errors.Join(err, saveReport(dir, res))
+	show.end(res, reportLine(filepath.Join(f.out, "latest")))
 	if err != nil {
 		return err
 	}
-	return finished(result.Verdict.ExitCode())
+	return finished(res.Verdict.ExitCode())
 }
 
 // complete adds to a result what only the command line and the file say.
-func (f testFlags) complete(result reports.Application, c apptest.Config, binary, path string) reports.Application {
-	result.File, result.Command = path, c.Again("")
-	result.Version = version()
-	result.NotTested = slices.Clone(result.NotTested)
+func (f testFlags) complete(res result.Application, c apptest.Config, binary, path string) result.Application {
+	res.File, res.Command = path, c.Again("")
+	res.Version = version()
+	res.NotTested = slices.Clone(res.NotTested)
 	all, chosen := len(apptest.FaultsOf(c.File)), len(c.Only)
-	if len(f.only) > 0 && chosen < all && result.Jobs > 0 {
-		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--only)", all-chosen, all))
+	if len(f.only) > 0 && chosen < all && res.Jobs > 0 {
+		res.NotTested = append(res.NotTested, fmt.Sprintf("%d of %d faults (--only)", all-chosen, all))
 	} else if len(f.skip) > 0 {
-		result.NotTested = append(result.NotTested, strings.Join(f.skip, ", ")+" (--skip)")
+		res.NotTested = append(res.NotTested, strings.Join(f.skip, ", ")+" (--skip)")
 	}
-	if f.timed() && result.Jobs > 0 {
-		result = f.completeQuick(result, c, binary)
+	if f.timed() && res.Jobs > 0 {
+		res = f.completeQuick(res, c, binary)
 	}
 	if f.step != "" {
-		result.NotTested = append(result.NotTested, "other steps and services (--step)")
+		res.NotTested = append(res.NotTested, "other steps and services (--step)")
 	}
-	result.NotTested = append(result.NotTested, apptest.Undeclared(c.File)...)
-	return result
+	res.NotTested = append(res.NotTested, apptest.Undeclared(c.File)...)
+	return res
 }
 
 // saveReport writes the report of a test, and makes it the latest.
-func saveReport(dir string, result reports.Application) error {
-	return errors.Join(reports.WriteApplication(dir, result), linkLatest(dir))
+func saveReport(dir string, res result.Application) error {
+	return errors.Join(testreport.Write(dir, res), linkLatest(dir))
 }
 
 // finished is the exit code of a test that has printed its result.

@@ -16,9 +16,9 @@ import (
 
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/testwait"
-	"mailproof/reports"
 )
 
 // stuckLaterShop has a finding under rejected-after-dot. Under the fault rate-limited, it runs a command and never ends.
@@ -45,11 +45,11 @@ func writeStuckLaterShop(t *testing.T, whenStuck string) (dir string) {
 
 func requireFindingOfAnUnfinishedTest(t *testing.T, dir string) {
 	t.Helper()
-	var result reports.Application
-	require.NoError(t, readSummary(dir, &result))
-	require.Equal(t, verify.Fail, result.Verdict)
-	require.Len(t, result.Distinct(), 1)
-	require.Contains(t, result.NotTested, "1 of 2 faults (the test ended early): rate-limited")
+	var res result.Application
+	require.NoError(t, readSummary(dir, &res))
+	require.Equal(t, verify.Fail, res.Verdict)
+	require.Len(t, res.Distinct(), 1)
+	require.Contains(t, res.NotTested, "1 of 2 faults (the test ended early): rate-limited")
 	require.FileExists(t, filepath.Join(dir, "index.html"))
 	junit, err := os.ReadFile(filepath.Join(dir, "junit.xml"))
 	require.NoError(t, err)
@@ -111,8 +111,8 @@ func TestADefectThatSeveralFaultsShowIsNewsOnce(t *testing.T) {
 
 func TestAFailureIsNewsAfterTheSameDefectWasUndecided(t *testing.T) {
 	show := newTestScreen(new(strings.Builder))
-	finding := func(v verify.Verdict, place string) reports.ApplicationFinding {
-		return reports.ApplicationFinding{ID: "dual-write", Verdict: v, Place: place}
+	finding := func(v verify.Verdict, place string) result.Finding {
+		return result.Finding{ID: "dual-write", Verdict: v, Place: place}
 	}
 	require.True(t, show.isNews(finding(verify.Undecided, "web")))
 	require.True(t, show.isNews(finding(verify.Fail, "web")))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"mailproof/apptest"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 const defaultQuickTime = 2 * time.Minute
@@ -19,30 +19,30 @@ func (f testFlags) timed() bool { return f.quick && !f.update }
 
 // completeQuick names the faults that a quick test has left out. Its command gets the others, because
 // which ones fit differs from test to test.
-func (f testFlags) completeQuick(result reports.Application, c apptest.Config, binary string) reports.Application {
-	all := slices.DeleteFunc(faultNames(apptest.FaultsOf(c.File)), func(name string) bool { return slices.Contains(result.Inapplicable, name) })
+func (f testFlags) completeQuick(res result.Application, c apptest.Config, binary string) result.Application {
+	all := slices.DeleteFunc(faultNames(apptest.FaultsOf(c.File)), func(name string) bool { return slices.Contains(res.Inapplicable, name) })
 	var ran, left []string
 	for _, name := range all {
-		hasResult := slices.ContainsFunc(result.Faults, func(fault reports.ApplicationFault) bool { return fault.Name == name })
+		hasResult := slices.ContainsFunc(res.Faults, func(fault result.Fault) bool { return fault.Name == name })
 		switch {
 		case hasResult:
 			ran = append(ran, name)
-		case !slices.Contains(result.Unfinished, name) && !slices.Contains(f.skip, name):
+		case !slices.Contains(res.Unfinished, name) && !slices.Contains(f.skip, name):
 			left = append(left, name)
 		}
 	}
 	switch {
 	case len(ran) == len(all):
 		f.quick = false
-		result.Command = f.command(binary, result.File, "")
-	case len(ran) > 0 && len(result.Unfinished) == 0:
-		result.Command = f.command(binary, result.File, strings.Join(ran, ","))
+		res.Command = f.command(binary, res.File, "")
+	case len(ran) > 0 && len(res.Unfinished) == 0:
+		res.Command = f.command(binary, res.File, strings.Join(ran, ","))
 	}
 	if len(left) > 0 {
-		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--quick): %s", len(left), len(all), strings.Join(left, ", ")))
+		res.NotTested = append(res.NotTested, fmt.Sprintf("%d of %d faults (--quick): %s", len(left), len(all), strings.Join(left, ", ")))
 	}
 	if f.formerQuick {
-		result.Notes = append(slices.Clone(result.Notes), partialBaseline)
+		res.Notes = append(slices.Clone(res.Notes), partialBaseline)
 	}
-	return result
+	return res
 }

@@ -13,7 +13,7 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/apptest/baseline"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // configIn writes a file into dir, and returns what a test with these flags would use and say.
@@ -32,20 +32,20 @@ func TestAQuickTestNamesWhatItLeftOutAndRepeatsWhatItRan(t *testing.T) {
 	f := testFlags{quick: true, skip: []string{"reply-lost"}}
 	c, _ := configIn(t, t.TempDir(), &f)
 	ran := []string{"refused", "paused"}
-	result := f.complete(reports.Application{Jobs: 1, Faults: []reports.ApplicationFault{{Name: ran[0]}, {Name: ran[1]}}}, c, "mailproof", "mailproof.yaml")
-	named := strings.FieldsFunc(result.Untested(), func(r rune) bool { return strings.ContainsRune(" ,;.", r) })
+	res := f.complete(result.Application{Jobs: 1, Faults: []result.Fault{{Name: ran[0]}, {Name: ran[1]}}}, c, "mailproof", "mailproof.yaml")
+	named := strings.FieldsFunc(res.Untested(), func(r rune) bool { return strings.ContainsRune(" ,;.", r) })
 	for _, name := range faultNames(apptest.FaultsOf(c.File)) {
 		require.NotEqual(t, slices.Contains(ran, name), slices.Contains(named, name), name)
 	}
-	require.Regexp(t, `--only (refused,paused|paused,refused)$`, result.Command)
-	require.NotContains(t, result.Command, "--quick", "it would be refused beside --only")
+	require.Regexp(t, `--only (refused,paused|paused,refused)$`, res.Command)
+	require.NotContains(t, res.Command, "--quick", "it would be refused beside --only")
 
-	result.Unfinished = []string{"stopped"}
-	require.Contains(t, f.complete(result, c, "mailproof", "mailproof.yaml").Command, " --quick", "after an interruption")
+	res.Unfinished = []string{"stopped"}
+	require.Contains(t, f.complete(res, c, "mailproof", "mailproof.yaml").Command, " --quick", "after an interruption")
 
-	whole := reports.Application{Jobs: 1}
+	whole := result.Application{Jobs: 1}
 	for _, name := range faultNames(apptest.FaultsOf(c.File)) {
-		whole.Faults = append(whole.Faults, reports.ApplicationFault{Name: name})
+		whole.Faults = append(whole.Faults, result.Fault{Name: name})
 	}
 	require.Equal(t, "mailproof test x.yaml --seed 0", testFlags{quick: true, network: "none"}.complete(whole, c, "mailproof", "x.yaml").Command)
 

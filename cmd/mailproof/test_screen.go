@@ -14,9 +14,10 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"mailproof/apptest/result"
+	"mailproof/apptest/testreport"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
-	"mailproof/reports"
 )
 
 // testScreen prints a line for each fault as it ends, with the findings that are new, and under it where the
@@ -24,10 +25,10 @@ import (
 type testScreen struct {
 	testStatus
 	name   string
-	plan   string                       // is said when the first fault begins
-	headed bool                         // the table has its head
-	noted  []string                     // the notes that were printed, without their numbers
-	told   []reports.ApplicationFinding // the findings that were printed before the last screen
+	plan   string           // is said when the first fault begins
+	headed bool             // the table has its head
+	noted  []string         // the notes that were printed, without their numbers
+	told   []result.Finding // the findings that were printed before the last screen
 }
 
 func newTestScreen(out io.Writer) *testScreen {
@@ -57,7 +58,7 @@ func (s *testScreen) begin(name, text string) {
 
 func (s *testScreen) progress(text string) { s.await(s.name + ": " + text) }
 
-func (s *testScreen) done(f reports.ApplicationFault) {
+func (s *testScreen) done(f result.Fault) {
 	if !s.headed {
 		s.line("\n" + fmt.Sprintf(testLine, "fault", "verdict", "arrived", "missing", "late", "unexpected", "avoidable", "unavoidable", "time"))
 		s.headed = true
@@ -95,7 +96,7 @@ func (s *testScreen) done(f reports.ApplicationFault) {
 }
 
 // news prints the findings of a test in progress that it has not printed yet.
-func (s *testScreen) news(sofar reports.Application) {
+func (s *testScreen) news(sofar result.Application) {
 	for _, found := range sofar.Distinct() {
 		if found.ID == "" || !s.isNews(found) { // a run that could not be evaluated is no finding
 			continue
@@ -108,7 +109,7 @@ func (s *testScreen) news(sofar reports.Application) {
 }
 
 // isNews is true once for each defect, and once more if an undecided one turns out to be a failure.
-func (s *testScreen) isNews(found reports.ApplicationFinding) bool {
+func (s *testScreen) isNews(found result.Finding) bool {
 	for i, told := range s.told {
 		samePlace := told.Place == found.Place || told.Place == "" // a later fault may show the place
 		if told.ID == found.ID && samePlace && verify.Worse(told.Verdict, found.Verdict) == told.Verdict {
@@ -134,11 +135,11 @@ func (s *testScreen) note(indent int, text string) {
 const mostTableRows, mostTimelineLines = 8, 9
 
 // table leaves out rows of a long one, first those in which nothing went wrong.
-func (s *testScreen) table(t reports.ApplicationCrashTable) {
+func (s *testScreen) table(t result.CrashTable) {
 	all := len(t.Rows)
 	t.Rows = slices.Clone(t.Rows)
 	for i := all - 1; i >= 0 && len(t.Rows) > mostTableRows; i-- {
-		if !slices.ContainsFunc(t.Rows[i].Cells, func(c reports.ApplicationCase) bool { return c.Tone() == "fail" || c.Tone() == "undecided" }) {
+		if !slices.ContainsFunc(t.Rows[i].Cells, func(c result.Case) bool { return c.Tone() == "fail" || c.Tone() == "undecided" }) {
 			t.Rows = slices.Delete(t.Rows, i, i+1)
 		}
 	}
@@ -150,11 +151,11 @@ func (s *testScreen) table(t reports.ApplicationCrashTable) {
 }
 
 // end prints the findings, what was not tested, where the report is, and last the verdict.
-func (s *testScreen) end(result reports.Application, files string) {
-	for _, table := range result.CrashTables() {
+func (s *testScreen) end(res result.Application, files string) {
+	for _, table := range res.CrashTables() {
 		s.table(table)
 	}
-	for i, found := range result.Distinct() {
+	for i, found := range res.Distinct() {
 		number := "" // a run that could not be evaluated is no finding
 		if found.ID != "" || found.Verdict == verify.Fail {
 			number = fmt.Sprintf("%d. ", i+1)
@@ -171,7 +172,7 @@ func (s *testScreen) end(result reports.Application, files string) {
 			s.explain(other)
 		}
 	}
-	for _, found := range result.Known() {
+	for _, found := range res.Known() {
 		s.say("\nKNOWN  " + found.Text)
 		s.indented(3, found.ShownBy())
 		if found.Reason != "" {
@@ -179,36 +180,36 @@ func (s *testScreen) end(result reports.Application, files string) {
 		}
 	}
 	s.line("")
-	for _, note := range result.Remarks() {
+	for _, note := range testreport.Remarks(res) {
 		s.say(note)
 	}
-	if untested := result.UntestedItems(); len(untested) > 0 {
+	if untested := res.UntestedItems(); len(untested) > 0 {
 		s.say("Not tested:\n  " + strings.Join(untested, "\n  "))
 	}
-	last := lastLine(result, cmp.Or(s.screen.width, defaultWidth)-len(result.Verdict)-2)
-	if result.Summary != "" && last != result.Summary {
-		s.say(result.Summary)
+	last := lastLine(res, cmp.Or(s.screen.width, defaultWidth)-len(res.Verdict)-2)
+	if res.Summary != "" && last != res.Summary {
+		s.say(res.Summary)
 	}
 	s.say(files)
-	s.say("run it again: " + result.Command)
-	s.line(s.screen.paint(result.Verdict) + "  " + last)
+	s.say("run it again: " + res.Command)
+	s.line(s.screen.paint(res.Verdict) + "  " + last)
 }
 
 // defaultWidth is that of the last line in a log.
 const defaultWidth = 80
 
 // lastLine is the headline if that fits, and otherwise the worst finding, cut to the width.
-func lastLine(result reports.Application, width int) string {
-	line, found := result.Headline(), result.Distinct()
+func lastLine(res result.Application, width int) string {
+	line, found := res.Headline(), res.Distinct()
 	switch {
-	case result.Verdict == verify.Pass && result.Summary == "" && result.Untested() != "":
+	case res.Verdict == verify.Pass && res.Summary == "" && res.Untested() != "":
 		line = `No finding. "Not tested" above says what this does not cover.`
 	case utf8.RuneCountInString(line) <= width:
-	case result.Verdict == verify.Pass && result.Summary == "":
+	case res.Verdict == verify.Pass && res.Summary == "":
 		line = "No email was lost, and none was duplicated without need."
-	case result.Verdict == verify.Pass:
+	case res.Verdict == verify.Pass:
 		line = "No new finding, but see the summary above."
-	case len(found) > 0 && found[0].Verdict == result.Verdict:
+	case len(found) > 0 && found[0].Verdict == res.Verdict:
 		line = found[0].Text
 	}
 	return text.Snip(strings.Join(strings.Fields(visible.Text(line)), " "), width, "…")
@@ -216,7 +217,7 @@ func lastLine(result reports.Application, width int) string {
 
 // abridge leaves out the middle of a long timeline. If that has the first copy, it leaves out the beginning instead:
 // what follows a copy explains the next one.
-func abridge(g reports.ApplicationMailGroup) []string {
+func abridge(g result.MailGroup) []string {
 	const (
 		gap  = "  …"
 		head = mostTimelineLines - 3
@@ -229,7 +230,7 @@ func abridge(g reports.ApplicationMailGroup) []string {
 		return lines
 	}
 	start := end - len(steps)
-	firstCopy := start + slices.IndexFunc(steps, func(s reports.ApplicationStep) bool { return s.Kind == reports.MomentStored })
+	firstCopy := start + slices.IndexFunc(steps, func(s result.Step) bool { return s.Kind == result.MomentStored })
 	if firstCopy >= head && firstCopy < end-tail {
 		lines = slices.Replace(lines, start, firstCopy, gap)
 		end = len(lines) - len(g.Next)
@@ -241,7 +242,7 @@ func abridge(g reports.ApplicationMailGroup) []string {
 }
 
 // explain shows one timeline of a finding, and its advice. The report has all timelines.
-func (s *testScreen) explain(found reports.ApplicationFinding) {
+func (s *testScreen) explain(found result.Finding) {
 	f := found.Example
 	s.indented(3, f.Circumstances())
 	if f.Reason != "" && !strings.EqualFold(f.Reason, found.Text) {

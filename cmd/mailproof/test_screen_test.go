@@ -15,22 +15,22 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 func TestTheLastScreenForOneDefectFitsFortyLines(t *testing.T) {
 	s := fixture.ReadCase(t, "../../apptest/judge/testdata/records/dual-write.json.gz")
-	result := judge.Conclude(s.Learned, s.Records)
-	result.Steps = slices.Repeat(result.Steps, 10)
+	res := judge.Conclude(s.Learned, s.Records)
+	res.Steps = slices.Repeat(res.Steps, 10)
 	var out strings.Builder
 	show := newTestScreen(&out)
-	for _, f := range result.Faults {
+	for _, f := range res.Faults {
 		show.done(f)
 	}
 	require.Equal(t, 1, strings.Count(out.String(), "\n  "), "the note on failed orders is printed once")
 	out.Reset()
-	show.end(result, "report")
+	show.end(res, "report")
 	require.LessOrEqual(t, strings.Count(out.String(), "\n"), 40)
 }
 
@@ -40,17 +40,17 @@ func TestTheLastLineFitsATerminalAndWhatWasNotTestedStandsAbove(t *testing.T) {
 	require.NotEmpty(t, paths)
 	for _, path := range paths {
 		s := fixture.ReadCase(t, path)
-		result := judge.Conclude(s.Learned, s.Records)
-		result.NotTested = []string{strings.Repeat("long ", 100), "another"}
+		res := judge.Conclude(s.Learned, s.Records)
+		res.NotTested = []string{strings.Repeat("long ", 100), "another"}
 		var out strings.Builder
-		newTestScreen(&out).end(result, "report")
+		newTestScreen(&out).end(res, "report")
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		last := lines[len(lines)-1]
 		require.LessOrEqual(t, utf8.RuneCountInString(last), 80, last)
-		require.True(t, strings.HasPrefix(last, strings.ToUpper(string(result.Verdict))+"  "), last)
+		require.True(t, strings.HasPrefix(last, strings.ToUpper(string(res.Verdict))+"  "), last)
 		require.Contains(t, lines, "  another")
-		require.Contains(t, out.String(), result.Summary)
-		if found := result.Distinct(); len(found) > 0 {
+		require.Contains(t, out.String(), res.Summary)
+		if found := res.Distinct(); len(found) > 0 {
 			require.Contains(t, last, found[0].Text[:30])
 		}
 	}
@@ -77,15 +77,15 @@ func TestAnAbridgedTimelineKeepsTheFirstCopyAndWhatFollowedIt(t *testing.T) {
 		"a b c d E f g h I":     "… E f g h I",
 		"a b c d E f g h i j K": "… E f g … j K",
 	} {
-		mail := reports.ApplicationMail{Detail: "why", Next: []string{"nothing"}}
+		mail := result.Mail{Detail: "why", Next: []string{"nothing"}}
 		for _, name := range strings.Fields(timeline) { // a capital is a copy
-			moment := reports.ApplicationMoment{Kind: reports.MomentEvent, Text: name}
+			moment := result.Moment{Kind: result.MomentEvent, Text: name}
 			if name == strings.ToUpper(name) {
-				moment.Kind = reports.MomentStored
+				moment.Kind = result.MomentStored
 			}
 			mail.Moments = append(mail.Moments, moment)
 		}
-		lines := abridge(reports.ApplicationMailGroup{ApplicationMail: mail})
+		lines := abridge(result.MailGroup{Mail: mail})
 		shown := strings.ReplaceAll(strings.Join(lines[2:], " "), "+0.00 s", "")
 		require.Equal(t, want+" then: nothing", strings.Join(strings.Fields(shown), " "))
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"mailproof/apptest"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // fileError is a mistake in the application's file or its baseline, and not in the command line.
@@ -24,20 +24,20 @@ type fileError struct{ error }
 func (e fileError) Unwrap() error { return e.error }
 
 // reportUnstarted makes a test that ended with err before its first result the latest run, so that CI shows no older one.
-func reportUnstarted(dir string, result reports.Application, err error) error {
-	result.Error, result.Version = strings.TrimSpace(err.Error()), version()
+func reportUnstarted(dir string, res result.Application, err error) error {
+	res.Error, res.Version = strings.TrimSpace(err.Error()), version()
 	switch {
 	case errors.Is(err, errInterrupted):
-		result.Verdict, result.Summary = verify.Undecided, "The test was interrupted before its first result."
+		res.Verdict, res.Summary = verify.Undecided, "The test was interrupted before its first result."
 	case errors.Is(err, apptest.ErrNotTestable):
-		result.Verdict, result.Summary = verify.Invalid, "The application does not work without a fault, so nothing was tested."
+		res.Verdict, res.Summary = verify.Invalid, "The application does not work without a fault, so nothing was tested."
 	case errors.As(err, new(usageError)):
-		result.Verdict, result.Summary = verify.Invalid, "The command line or a file has a mistake, so nothing was tested."
+		res.Verdict, res.Summary = verify.Invalid, "The command line or a file has a mistake, so nothing was tested."
 	default:
-		result.Verdict, result.Summary = verify.HarnessError, "The test could not start."
+		res.Verdict, res.Summary = verify.HarnessError, "The test could not start."
 	}
-	result.Faults = []reports.ApplicationFault{}
-	return saveReport(dir, result)
+	res.Faults = []result.Fault{}
+	return saveReport(dir, res)
 }
 
 // reportMistake is [reportUnstarted] for the usage error of a command line, which cobra may have
@@ -63,5 +63,5 @@ func reportMistake(cmd *cobra.Command, args []string, mistake error) error {
 	for _, arg := range args {
 		words = append(words, shellWord(arg))
 	}
-	return reportUnstarted(dir, reports.Application{File: cmp.Or(cmd.Flags().Arg(0), "mailproof.yaml"), Seed: seed, Command: strings.Join(words, " ")}, mistake)
+	return reportUnstarted(dir, result.Application{File: cmp.Or(cmd.Flags().Arg(0), "mailproof.yaml"), Seed: seed, Command: strings.Join(words, " ")}, mistake)
 }

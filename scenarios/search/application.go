@@ -15,16 +15,16 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // Subject is an application that runs schedules: an [apptest.Session].
 type Subject interface {
 	Run(ctx context.Context, s record.Schedule, dir string) (apptest.Tried, error)
 	Keep(t *apptest.Tried, name, command string) error
-	Conclude(kept ...apptest.Tried) reports.Application
+	Conclude(kept ...apptest.Tried) result.Application
 }
 
 // Application is the search of an application that a mailproof.yaml describes.
@@ -177,7 +177,7 @@ func (a *Application) Shrink(ctx context.Context, limit time.Duration) error {
 }
 
 // Report returns what the search has done so far. It shows the schedule that failed, or else one without a verdict.
-func (a *Application) Report() reports.Application {
+func (a *Application) Report() result.Application {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := a.report
@@ -187,25 +187,25 @@ func (a *Application) Report() reports.Application {
 			r.NotTried = append(r.NotTried, k.Name)
 		}
 	}
-	var result reports.Application
+	var res result.Application
 	switch f := cmp.Or(a.found, a.undecided); {
 	case f != nil:
-		result = a.Subject.Conclude(f.result)
-		r.Story, r.Command = f.schedule.String(), result.Faults[len(result.Faults)-1].Command
+		res = a.Subject.Conclude(f.result)
+		r.Story, r.Command = f.schedule.String(), res.Faults[len(res.Faults)-1].Command
 		if a.found != nil {
 			r.Story += fmt.Sprintf(": fails in %d of %d runs", f.failed, f.runs)
 		}
 	case a.passed != nil:
-		result = a.Subject.Conclude(*a.passed)
+		res = a.Subject.Conclude(*a.passed)
 	default:
-		result = a.Subject.Conclude()
-		if a.survived == 0 && result.Verdict == verify.Pass {
-			result.Verdict, r.Reason = verify.Undecided, "no schedule with a fault was decided"
+		res = a.Subject.Conclude()
+		if a.survived == 0 && res.Verdict == verify.Pass {
+			res.Verdict, r.Reason = verify.Undecided, "no schedule with a fault was decided"
 		}
 	}
-	r.Verdict, result.Search = result.Verdict, &r
-	result.NotTested = append(result.NotTested, a.untested(r.NotTried)...)
-	return result
+	r.Verdict, res.Search = res.Verdict, &r
+	res.NotTested = append(res.NotTested, a.untested(r.NotTried)...)
+	return res
 }
 
 // untested names the faults that have had no effect, and those that no schedule can have.

@@ -14,8 +14,8 @@ import (
 	"mailproof/apptest"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 func fullMenu() apptest.Menu {
@@ -69,39 +69,39 @@ func (simulated) Keep(t *apptest.Tried, _, command string) error {
 	return os.MkdirAll(filepath.Dir(command), 0o755)
 }
 
-func (simulated) Conclude(kept ...apptest.Tried) reports.Application {
-	a := reports.Application{Verdict: verify.Pass}
+func (simulated) Conclude(kept ...apptest.Tried) result.Application {
+	a := result.Application{Verdict: verify.Pass}
 	for _, t := range kept {
 		a.Verdict, a.Faults = t.Result.Verdict, append(a.Faults, t.Result)
 	}
 	return a
 }
 
-func searched(t *testing.T, s simulated) (result reports.Application) {
+func searched(t *testing.T, s simulated) (res result.Application) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		a := Application{Subject: s, Menu: fullMenu(), Dir: dir, Seed: 1, Parallel: 2, Say: func(string) {}, Again: func(path string) string { return path }}
 		require.NoError(t, a.Run(t.Context(), time.Hour))
 		require.NoError(t, a.Shrink(t.Context(), time.Hour))
-		result = a.Report()
+		res = a.Report()
 	})
-	return result
+	return res
 }
 
 func TestTheSearchOfAnApplicationKeepsOnlyTheTwoFaultsThatMatter(t *testing.T) {
 	t.Parallel()
-	result := searched(t, simulated{verdict: func(c faults.Chain) verify.Verdict {
+	res := searched(t, simulated{verdict: func(c faults.Chain) verify.Verdict {
 		i := slices.IndexFunc(c.Faults, func(l faults.Link) bool { return l.Name == "rejected-once" })
 		if len(c.Faults) > 1 && i >= 0 && slices.ContainsFunc(c.Faults[i:], func(l faults.Link) bool { return l.Name == faults.KilledAfterStep }) {
 			return verify.Fail
 		}
 		return verify.Pass
 	}})
-	require.Equal(t, verify.Fail, result.Verdict)
-	saved, err := record.LoadSchedule(result.Search.Command)
+	require.Equal(t, verify.Fail, res.Verdict)
+	saved, err := record.LoadSchedule(res.Search.Command)
 	require.NoError(t, err)
 	require.Equal(t, "rejected-once + killed-after-step", saved.String())
-	require.Contains(t, result.Search.Story, "10 of 10")
+	require.Contains(t, res.Search.Story, "10 of 10")
 }
 
 func TestTheSearchOfAnApplicationPassesOnlyIfItHasShownSomething(t *testing.T) {

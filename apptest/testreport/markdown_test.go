@@ -1,4 +1,4 @@
-package reports
+package testreport
 
 import (
 	"fmt"
@@ -8,25 +8,27 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/fixture"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 )
 
 // saying is a result in which the application has chosen each text that it can.
-func saying(text string, findings int) Application {
-	m := rejectedMail(1, 2, 451)
+func saying(text string, findings int) result.Application {
+	m := fixture.RejectedMail(1, 2, 451)
 	m.Name, m.Recipient, m.Detail, m.Moments[0].Text = text, text, text, text
-	f := ApplicationFault{Name: "refused", Verdict: verify.Fail, Reason: text, Advice: []string{text}, Command: text, Emails: []ApplicationMail{m}}
-	a := Application{Verdict: verify.Fail, File: text, Command: text, Notes: []string{text}, NotTested: []string{text}}
+	f := result.Fault{Name: "refused", Verdict: verify.Fail, Reason: text, Advice: []string{text}, Command: text, Emails: []result.Mail{m}}
+	a := result.Application{Verdict: verify.Fail, File: text, Command: text, Notes: []string{text}, NotTested: []string{text}}
 	for i := range findings {
 		f.Findings = append(f.Findings, fmt.Sprint(i, text))
-		a.Steps = append(a.Steps, ApplicationCrashRow{Process: "web", Name: text, Cells: []ApplicationCase{{Result: CaseMissing, Why: text}}})
+		a.Steps = append(a.Steps, result.CrashRow{Process: "web", Name: text, Cells: []result.Case{{Result: result.CaseMissing, Why: text}}})
 	}
-	a.Faults = []ApplicationFault{f}
+	a.Faults = []result.Fault{f}
 	return a
 }
 
 func TestTheApplicationsTextIsCodeInMarkdown(t *testing.T) {
-	page, err := applicationMarkdown(saying("`APP` | APP \\| <b>APP</b>\r# APP\n\n[APP](https://example.com) @APP", 1))
+	page, err := markdownOf(saying("`APP` | APP \\| <b>APP</b>\r# APP\n\n[APP](https://example.com) @APP", 1))
 	require.NoError(t, err)
 	require.NotContains(t, string(page), "\r")
 	code, before := regexp.MustCompile("`` .*? ``"), ""
@@ -45,14 +47,14 @@ func TestTheApplicationsTextIsCodeInMarkdown(t *testing.T) {
 }
 
 func TestTheMarkdownFitsTheSummaryOfAJob(t *testing.T) {
-	page, err := applicationMarkdown(saying(strings.Repeat("😀`", 5000), 500))
+	page, err := markdownOf(saying(strings.Repeat("😀`", 5000), 500))
 	require.NoError(t, err)
 	require.Less(t, len(page), 1<<20)
 	require.Contains(t, string(page), "475 more findings")
 }
 
 func TestTheMarkdownNamesTheVersionAndEachGapOnALine(t *testing.T) {
-	page, err := applicationMarkdown(Application{Version: "mailproof v7", NotTested: []string{"a (b; c)", "d (e)"}})
+	page, err := markdownOf(result.Application{Version: "mailproof v7", NotTested: []string{"a (b; c)", "d (e)"}})
 	require.NoError(t, err)
 	require.Contains(t, string(page), "    mailproof v7\n    Not tested: a (b; c)\n    Not tested: d (e)\n")
 }

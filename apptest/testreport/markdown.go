@@ -1,11 +1,13 @@
-package reports
+package testreport
 
 import (
 	"fmt"
 	"strings"
 
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/visible"
+	"mailproof/reports"
 )
 
 // These limits keep summary.md far below the 1 MiB that GitHub shows of a job's summary.
@@ -13,16 +15,17 @@ const (
 	longestText = 500 // characters of a line or a cell
 	mostLines   = 30  // of a finding, and of the remarks
 	mostRows    = 100
+	maxFindings = 25
 	maxExamples = 4 // of a finding, after the first
 )
 
-// applicationMarkdown is the result for the page of a CI job.
+// markdownOf is the result for the page of a CI job.
 //
 // Whatever may come from the application stands in code. Escaping is not enough: GitHub makes links
 // of addresses, @names and #numbers after it has read the Markdown.
-func applicationMarkdown(a Application) ([]byte, error) {
+func markdownOf(a result.Application) ([]byte, error) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "## mailproof: %s\n\n%s\n\n%s, seed %d, %.0f s\n\n", shout(a.Verdict), Markdown(a.Headline()), inline(a.File), a.Seed, a.Seconds)
+	fmt.Fprintf(&b, "## mailproof: %s\n\n%s\n\n%s, seed %d, %.0f s\n\n", shout(a.Verdict), reports.Markdown(a.Headline()), inline(a.File), a.Seed, a.Seconds)
 	if a.Error != "" {
 		b.WriteString(block(strings.Split(a.Error, "\n")) + "\n")
 	}
@@ -42,13 +45,13 @@ func applicationMarkdown(a Application) ([]byte, error) {
 			cellCode(f.Name), strong(strings.ToUpper(f.Outcome()), f.Verdict != verify.Pass), arrived, f.Lost, f.Late, f.Unexpected, f.Avoidable, f.Unavoidable)
 	}
 	for _, table := range a.CrashTables() {
-		table.markdown(&b)
+		writeCrashTable(&b, table)
 	}
 	found := a.Distinct()
 	for i, finding := range found[:min(len(found), maxFindings)] {
-		fmt.Fprintf(&b, "\n### Finding %d: %s\n\n%s", i+1, shout(finding.Verdict), block(finding.lines()))
+		fmt.Fprintf(&b, "\n### Finding %d: %s\n\n%s", i+1, shout(finding.Verdict), block(linesOf(finding)))
 		for _, other := range finding.More[:min(len(finding.More), maxExamples)] {
-			fmt.Fprintf(&b, "\nAnother example:\n\n%s", block(other.lines()))
+			fmt.Fprintf(&b, "\nAnother example:\n\n%s", block(linesOf(other)))
 		}
 	}
 	if more := len(found) - maxFindings; more > 0 {
@@ -62,12 +65,12 @@ func applicationMarkdown(a Application) ([]byte, error) {
 	for _, item := range a.UntestedItems() {
 		remarks = append(remarks, "Not tested: "+item)
 	}
-	remarks = append(remarks, a.Remarks()...)
+	remarks = append(remarks, Remarks(a)...)
 	fmt.Fprintf(&b, "\n### About this test\n\n%s", block(append([]string{"run it again: " + a.Command, a.Version}, remarks...)))
 	return []byte(b.String()), nil
 }
 
-func (t ApplicationCrashTable) markdown(b *strings.Builder) {
+func writeCrashTable(b *strings.Builder, t result.CrashTable) {
 	fmt.Fprintf(b, "\n| %s |\n%s|\n", strings.Join(t.Head, " | "), strings.Repeat("|---", len(t.Head)))
 	for _, row := range t.Rows[:min(len(t.Rows), mostRows)] {
 		fmt.Fprintf(b, "| %s |", cellCode(row.Label()))
@@ -81,10 +84,10 @@ func (t ApplicationCrashTable) markdown(b *strings.Builder) {
 	}
 }
 
-// lines are a finding with its advice, and the timeline of one email.
-func (found ApplicationFinding) lines() []string {
+// linesOf is a finding with its advice, and the timeline of one email.
+func linesOf(found result.Finding) []string {
 	f := found.Example
-	lines := []string{sentence(found.Text), found.ShownBy(), f.Circumstances(), f.Reason}
+	lines := []string{result.Sentence(found.Text), found.ShownBy(), f.Circumstances(), f.Reason}
 	lines = append(lines, found.Pattern...)
 	lines = append(lines, f.AdviceLines()...)
 	if f.Command != "" {
