@@ -26,14 +26,6 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// The evidence.
-type (
-	Record   = record.Record
-	Learned  = record.Learned
-	Schedule = record.Schedule
-	row      = ledger.Attempt
-)
-
 // Config describes a test.
 type Config struct {
 	File application.File
@@ -58,12 +50,12 @@ type Config struct {
 	// Again is the command that runs one fault again.
 	Again func(fault string) string
 
-	cache         snapshot.Cache // see [WithCache]
-	keepsWrites   bool           // also in a run that loses no email
-	afterFirstRun func(Learned)  // if it is set, [Learn] leaves the single order to its caller
-	quickTime     *time.Duration // see [WithQuickTime]; nil for the whole test
-	interim       func(Interim)  // see [WithInterim]
-	longFault     time.Duration  // for tests: replaces the length of the faults that outlast timeouts
+	cache         snapshot.Cache       // see [WithCache]
+	keepsWrites   bool                 // also in a run that loses no email
+	afterFirstRun func(record.Learned) // if it is set, [Learn] leaves the single order to its caller
+	quickTime     *time.Duration       // see [WithQuickTime]; nil for the whole test
+	interim       func(Interim)        // see [WithInterim]
+	longFault     time.Duration        // for tests: replaces the length of the faults that outlast timeouts
 }
 
 // Interim is the result of a test that is in progress.
@@ -92,11 +84,11 @@ var ErrNotTestable = errors.New("the application cannot be tested yet")
 type tester struct {
 	Config
 	machine *application.Machine
-	learned Learned
+	learned record.Learned
 	model   *facts.Model
 	// For the faults.
-	usual    []row         // the customers' stored attempts of a run without a fault, by time
-	workload time.Duration // the longest
+	usual    []ledger.Attempt // the customers' stored attempts of a run without a fault, by time
+	workload time.Duration    // the longest
 	supply   supply
 	stand    time.Duration // see [pace]
 	backoff  time.Duration // see [record.Record.Backoff]
@@ -112,7 +104,7 @@ type tester struct {
 	unknownRoutes []string
 }
 
-func newTester(c Config, machine *application.Machine, l Learned) *tester {
+func newTester(c Config, machine *application.Machine, l record.Learned) *tester {
 	m := facts.ModelOf(l)
 	t := &tester{Config: c, machine: machine, learned: l, model: m, workload: m.Workload, supply: supplyOf(c.File, m)}
 	t.File.Plain = l.Plain
@@ -136,7 +128,7 @@ func (t *tester) withinOrStart() time.Duration {
 
 // RunFault runs the application with one fault on a fresh system, and saves the record in the
 // fault's folder below c.Dir. A machine has one clock, so it takes one run at a time.
-func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, f Fault) (Record, error) {
+func RunFault(ctx context.Context, c Config, m *application.Machine, l record.Learned, f Fault) (record.Record, error) {
 	if why := c.unbreakable(f, l); why != "" {
 		return c.withoutRun(f, why)
 	}
@@ -152,13 +144,13 @@ func RunFault(ctx context.Context, c Config, m *application.Machine, l Learned, 
 		err = t.continueAfterStoring(ctx, f, r)
 	}
 	if err != nil {
-		return Record{}, err
+		return record.Record{}, err
 	}
-	return Record(*r), c.save(l, Record(*r))
+	return record.Record(*r), c.save(l, record.Record(*r))
 }
 
 // save writes the record of a fault into its folder.
-func (c Config) save(l Learned, r Record) error {
+func (c Config) save(l record.Learned, r record.Record) error {
 	return errors.Join(record.Save(filepath.Join(c.Dir, r.Fault, record.RecordFile), r),
 		record.Save(filepath.Join(c.Dir, r.Fault, "exemptions.json"), judge.Exempted(l, r)))
 }
@@ -304,12 +296,12 @@ func (t *tester) newJobLog(f *Fault) *joblog.Log {
 
 // hasControls reports whether this is the fault-free run that ends with [record.Controls].
 func (t *trial) hasControls() bool {
-	return t.how == learning && !slices.ContainsFunc(t.tester.learned.Runs, func(r Record) bool { return r.Controls != nil })
+	return t.how == learning && !slices.ContainsFunc(t.tester.learned.Runs, func(r record.Record) bool { return r.Controls != nil })
 }
 
 // control makes the experiments that must not change what is learned from the closed record.
 func (t *trial) control(ctx context.Context, closed *facts.Record) (*record.Controls, error) {
-	m := facts.ModelOf(Learned{Settings: t.tester.model.Settings, Runs: []Record{Record(*closed)}})
+	m := facts.ModelOf(record.Learned{Settings: t.tester.model.Settings, Runs: []record.Record{record.Record(*closed)}})
 	c := new(record.Controls)
 	if m.CountMissing(closed.Unswept()) == 0 {
 		c.NoNewcomer = t.tryNewcomer(ctx, m)
@@ -383,7 +375,7 @@ func (t *trial) snapshot() *facts.Record {
 	r := t.record
 	r.Closed, r.Rows, r.Events, r.Jobs = evidence.Now(), nil, t.Events(), t.jobs.Jobs()
 	for i, server := range []interface {
-		Ledger() []row
+		Ledger() []ledger.Attempt
 		Mail(id int64) ([]byte, bool)
 	}{t.SMTP, t.Resend} {
 		for _, a := range server.Ledger() {
@@ -412,7 +404,7 @@ func (t *trial) snapshot() *facts.Record {
 }
 
 // contentOf keeps the size of a record bounded. The caller holds t.mu.
-func (t *trial) contentOf(a row, raw []byte) record.Content {
+func (t *trial) contentOf(a ledger.Attempt, raw []byte) record.Content {
 	bulk := t.record.Flood != nil && application.Number(facts.RecipientOf(a)) == 0
 	count := &t.storedWithParts
 	if !a.Stored {

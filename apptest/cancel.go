@@ -12,6 +12,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
 )
 
@@ -74,7 +75,7 @@ func (c shoppers) Order(address string) (ended, succeeded bool) {
 func (c shoppers) Served(address string) bool { return c.tester.model.Served(c.rows(), address) != 0 }
 
 // rows is cheaper than a snapshot.
-func (t *trial) rows() []row { return t.Ledger() }
+func (t *trial) rows() []ledger.Attempt { return t.Ledger() }
 
 // The exit status of a shell that cannot run a command, or does not find it.
 const notExecutable, notFound = 126, 127

@@ -22,7 +22,7 @@ func Check(dir string) (result.Application, error) {
 	if err != nil {
 		return result.Application{}, err
 	}
-	var records []Record
+	var records []record.Record
 	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() }) {
 		switch r, err := record.ReadRecord(dir, e.Name()); {
 		case errors.Is(err, os.ErrNotExist):
@@ -32,7 +32,9 @@ func Check(dir string) (result.Application, error) {
 			records = append(records, r)
 		}
 	}
-	place := func(r Record) int { return slices.IndexFunc(Faults(), func(f Fault) bool { return f.Name == r.Fault }) }
-	slices.SortStableFunc(records, func(a, b Record) int { return cmp.Compare(place(a), place(b)) })
+	place := func(r record.Record) int {
+		return slices.IndexFunc(Faults(), func(f Fault) bool { return f.Name == r.Fault })
+	}
+	slices.SortStableFunc(records, func(a, b record.Record) int { return cmp.Compare(place(a), place(b)) })
 	return judge.Conclude(l, records), nil
 }

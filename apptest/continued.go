@@ -38,7 +38,7 @@ func (t *tester) continueAfterStops(ctx context.Context, f Fault, first *facts.R
 			same := func(again faults.Case) bool { return again.Label == c.Label && again.Rejected == c.Rejected }
 			return c.Untried != "" && slices.ContainsFunc(next.Breaks.Cases, same)
 		})
-		first.Continued = append(first.Continued, Record(*next))
+		first.Continued = append(first.Continued, record.Record(*next))
 		last = next
 	}
 	if n := len(first.Continued); n > 0 {
@@ -64,6 +64,6 @@ func (t *tester) continueAfterStoring(ctx context.Context, f Fault, first *facts
 	if second.Witness != "" {
 		second.Witness = "after the email was stored: " + second.Witness
 	}
-	first.Continued = append(first.Continued, Record(*second))
+	first.Continued = append(first.Continued, record.Record(*second))
 	return nil
 }

@@ -2,7 +2,7 @@
 // while it sends: which emails are lost, which arrive twice without need, and which nobody should get.
 //
 // It runs the application twice without a fault, to learn which emails it sends, and then once
-// with each fault, always on a fresh system. Each run leaves a [Record], and the verdict is a
+// with each fault, always on a fresh system. Each run leaves a [record.Record], and the verdict is a
 // function of the records alone.
 //
 // Guarantees:

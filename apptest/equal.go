@@ -8,6 +8,7 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
+	"mailproof/apptest/record"
 )
 
 // programsOf has the processes of a system by their names, without the containers of its databases and queues.
@@ -23,7 +24,7 @@ func programsOf(system *application.System, servers []string) map[string]applica
 
 // equalProcesses finds those that do the same work: they have one command, or they have taken turns with one kind of
 // email in the fault-free runs, as workers do whose commands differ in an id. The first in the alphabet names the steps.
-func equalProcesses(programs map[string]application.Program, l Learned) faults.Equal {
+func equalProcesses(programs map[string]application.Program, l record.Learned) faults.Equal {
 	equal := faults.Equal{}
 	names := slices.Sorted(maps.Keys(programs))
 	sent := sentByProcess(l)
@@ -49,7 +50,7 @@ type sentEmail struct {
 	kind     facts.Kind
 }
 
-func sentByProcess(l Learned) map[string][]sentEmail {
+func sentByProcess(l record.Learned) map[string][]sentEmail {
 	m := facts.ModelOf(l)
 	sent := map[string][]sentEmail{}
 	for i, saved := range l.Runs {

@@ -15,21 +15,21 @@ import (
 )
 
 // sentBy is a test whose customers get an email with each subject, from the process that sender names.
-func sentBy(sender func(customer int, subject string) string, subjects ...string) Learned {
-	var r Record
+func sentBy(sender func(customer int, subject string) string, subjects ...string) record.Learned {
+	var r record.Record
 	for n := 1; n <= 6; n++ {
 		address := application.File{}.Address(n)
 		r.Orders = append(r.Orders, record.Order{Email: address, From: 1, To: 2})
 		for _, subject := range subjects {
 			id := int64(len(r.Rows) + 1)
-			r.Rows = append(r.Rows, row{
+			r.Rows = append(r.Rows, ledger.Attempt{
 				ID: id, Seq: id, Session: id, Transport: "smtp", Recipient: address, Subject: fmt.Sprint(subject, " ", n),
 				From: 10 * id, To: 10*id + 1, Stored: true, ReplyWritten: true,
 			})
 			r.Connections = append(r.Connections, facts.Connection{Session: id, Process: sender(n, subject), Lines: []ledger.Line{{}}})
 		}
 	}
-	return Learned{Settings: record.Settings{Order: true}, Runs: []Record{r, r}}
+	return record.Learned{Settings: record.Settings{Order: true}, Runs: []record.Record{r, r}}
 }
 
 func TestProcessesAreEqualIfTheyHaveOneCommandOrTakeTurns(t *testing.T) {
@@ -39,7 +39,7 @@ func TestProcessesAreEqualIfTheyHaveOneCommandOrTakeTurns(t *testing.T) {
 	byKind := sentBy(func(_ int, subject string) string { return subject[:1] }, "a receipt for", "b: your seats are ready")
 	for name, c := range map[string]struct {
 		b       application.Program
-		learned Learned
+		learned record.Learned
 		equal   bool
 	}{
 		"one command, although b never sent": {worker("work"), onlyA, true},

@@ -12,15 +12,17 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
+	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
 )
 
 // Fault is one way to break the system while it sends: one of [faults.All].
 type Fault struct {
 	Name, Text string
-	kind       faults.Kind    // zero for a run without a fault
-	schedule   *Schedule      // nil for a fault of the table
-	probes     *[]facts.Probe // of a run that measures how long emails work
+	kind       faults.Kind      // zero for a run without a fault
+	schedule   *record.Schedule // nil for a fault of the table
+	probes     *[]facts.Probe   // of a run that measures how long emails work
 	// countsCustomers is true for a fault-free run that only shows whether the last customer gets an email.
 	countsCustomers bool
 	// fresh counts the earlier copies of the application that have stopped sending under this fault. settled is what they have shown.
@@ -86,7 +88,7 @@ func (t *trial) site() *faults.Application {
 		for _, attempt := range r.Rows {
 			seen[application.Addressee(attempt)] = true
 		}
-		a.SameCustomers = a.SameCustomers && !slices.ContainsFunc(a.Usual, func(usual row) bool { return !seen[usual.Recipient] })
+		a.SameCustomers = a.SameCustomers && !slices.ContainsFunc(a.Usual, func(usual ledger.Attempt) bool { return !seen[usual.Recipient] })
 		a.Orders = len(r.Orders)
 		a.FailsToConnect = a.FailsToConnect || r.Unconnected > 0
 	}
@@ -98,7 +100,7 @@ func (t *trial) site() *faults.Application {
 }
 
 // sendersOf names the processes that have connected to a mail server without a fault.
-func sendersOf(l Learned) (names []string) {
+func sendersOf(l record.Learned) (names []string) {
 	for _, r := range l.Runs {
 		for _, c := range r.Connections {
 			if c.Process != "" && !slices.Contains(names, c.Process) {
@@ -190,7 +192,7 @@ func (e *effect) note(harm evidence.Harm, w faults.Witness, err error) error {
 }
 
 // addressed returns attempts with the recipients that the mail server has read.
-func addressed(rows []row) []row {
+func addressed(rows []ledger.Attempt) []ledger.Attempt {
 	rows = slices.Clone(rows)
 	for i := range rows {
 		rows[i].Recipient = application.Addressee(rows[i])
@@ -199,9 +201,9 @@ func addressed(rows []row) []row {
 }
 
 // mainChannel is that of the first email, or else of the first text message.
-func mainChannel(usual []row) row {
+func mainChannel(usual []ledger.Attempt) ledger.Attempt {
 	if len(usual) == 0 {
-		return row{}
+		return ledger.Attempt{}
 	}
-	return usual[max(0, slices.IndexFunc(usual, func(a row) bool { return !facts.IsSMS(a.Subject) }))]
+	return usual[max(0, slices.IndexFunc(usual, func(a ledger.Attempt) bool { return !facts.IsSMS(a.Subject) }))]
 }

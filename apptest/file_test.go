@@ -9,15 +9,16 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 func TestMistakesOfTheFileAreNamedAsTheCause(t *testing.T) {
 	require.ErrorContains(t, noRecipient("id|email\n1|a@x.test", 2), `line 2 is "1|a@x.test"`)
 	require.ErrorContains(t, noRecipient("", 2), "printed nothing")
 
-	refused := nothingArrived(&facts.Record{Rows: []row{{Stage: "mail"}, {Code: 550, Reply: "550 no"}}}, time.Second)
+	refused := nothingArrived(&facts.Record{Rows: []ledger.Attempt{{Stage: "mail"}, {Code: 550, Reply: "550 no"}}}, time.Second)
 	require.Contains(t, refused, `refused an email with "550 no"`)
-	require.Contains(t, nothingArrived(&facts.Record{Rows: []row{{Stage: "mail"}}}, time.Second), "named no recipient")
+	require.Contains(t, nothingArrived(&facts.Record{Rows: []ledger.Attempt{{Stage: "mail"}}}, time.Second), "named no recipient")
 	require.Contains(t, nothingArrived(&facts.Record{}, time.Second), "address of its mail server")
 	require.Contains(t, nothingArrived(&facts.Record{Pending: new(0)}, time.Second), "address of its mail server")
 	queued := nothingArrived(&facts.Record{Pending: new(10)}, time.Second)

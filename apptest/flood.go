@@ -9,6 +9,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
 )
@@ -47,7 +48,7 @@ func (t *trial) flood(ctx context.Context, armed <-chan error) error {
 	flood := record.Flood{From: evidence.Now()}
 	defer t.update(func(r *facts.Record) { r.Flood = &flood })
 	bulkSince := func(from int64) bool {
-		return slices.ContainsFunc(t.rows(), func(a row) bool { return a.From > from && t.tester.model.Bulk(a) })
+		return slices.ContainsFunc(t.rows(), func(a ledger.Attempt) bool { return a.From > from && t.tester.model.Bulk(a) })
 	}
 	t.tester.Progress("flood runs")
 	running, stop := context.WithCancel(ctx)

@@ -62,9 +62,9 @@ type schedule struct {
 
 	first     runner // has the runs that nothing may disturb
 	chosen    []Fault
-	learned   Learned
+	learned   record.Learned
 	copies    snapshot.Store // first has them
-	records   map[string]Record
+	records   map[string]record.Record
 	repeats   map[string]*repeat
 	failed    bool           // a confirmed finding that the baseline does not accept
 	budget    *budget        // nil unless the test is a quick one
@@ -72,7 +72,7 @@ type schedule struct {
 	most      int            // runs at the same time
 	said      sync.Map       // the notices
 	single    sync.WaitGroup // the run with a single order, if it runs beside the second
-	singleRun *Record
+	singleRun *record.Record
 }
 
 // tick is the time between two readings of the load, and so between the beginnings of two runs.
@@ -126,7 +126,7 @@ func (s *schedule) run(ctx context.Context) (res result.Application, err error) 
 		return res, nil
 	}
 	s.chosen = chosen
-	s.records = map[string]Record{}
+	s.records = map[string]record.Record{}
 	s.repeats = map[string]*repeat{}
 	s.most = 1
 	s.failed = res.Verdict == verify.Fail
@@ -159,7 +159,7 @@ func (s *schedule) judgeWith(baseline []record.Known) error {
 
 // update accepts the findings of this test.
 func (s *schedule) update(faults []Fault) error {
-	var records []Record
+	var records []record.Record
 	for _, f := range faults {
 		records = append(records, s.records[f.Name])
 	}
@@ -312,9 +312,9 @@ func (s *schedule) runAlone(ctx context.Context, f Fault) error {
 	return s.keepRun(f, o.Record)
 }
 
-func (s *schedule) keep(f Fault, record Record) {
-	s.records[f.Name] = record
-	res := judge.Judge(s.learned, record)
+func (s *schedule) keep(f Fault, saved record.Record) {
+	s.records[f.Name] = saved
+	res := judge.Judge(s.learned, saved)
 	if res.Verdict == verify.Fail {
 		s.failed = true
 	}
@@ -336,11 +336,11 @@ func (s *schedule) reportInterim() {
 
 // conclude judges the faults that have a record, in their usual order.
 func (s *schedule) conclude(faults []Fault) result.Application {
-	var records []Record
+	var records []record.Record
 	var left []string
 	for _, f := range faults {
-		if record, ok := s.records[f.Name]; ok {
-			records = append(records, record)
+		if saved, ok := s.records[f.Name]; ok {
+			records = append(records, saved)
 		} else if !slices.Contains(s.leftOut, f.Name) {
 			left = append(left, f.Name)
 		}

@@ -20,9 +20,9 @@ import (
 // repeat is a fault that must run again, because other runs may have caused its result.
 type repeat struct {
 	why    string
-	record *Record // of the last run; nil if that ended with an error
-	missed int     // the most emails that had not arrived in one of its runs
-	alone  bool    // nothing may run beside it
+	record *record.Record // of the last run; nil if that ended with an error
+	missed int            // the most emails that had not arrived in one of its runs
+	alone  bool           // nothing may run beside it
 }
 
 func (s *schedule) isRepeat(f Fault) bool { return s.repeats[f.Name] != nil }
@@ -55,7 +55,7 @@ func (s *schedule) settle(a *attempt) error {
 }
 
 // keepRun keeps a record that is beyond doubt. That of a repeat also gets what the runs before it have shown.
-func (s *schedule) keepRun(f Fault, r Record) error {
+func (s *schedule) keepRun(f Fault, r record.Record) error {
 	if earlier := s.repeats[f.Name]; earlier != nil {
 		r.MissedBefore = max(r.MissedBefore, earlier.missed)
 		if !earlier.alone { // or the result's Alone says it
@@ -69,7 +69,7 @@ func (s *schedule) keepRun(f Fault, r Record) error {
 	return nil
 }
 
-func (s *schedule) saveRecord(f Fault, r Record) error {
+func (s *schedule) saveRecord(f Fault, r record.Record) error {
 	dir := filepath.Join(s.Dir, f.Name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -67,7 +67,7 @@ func TestAJobNeedsTheCPUOnlyWhileOneOfItsProcessesComputes(t *testing.T) {
 // losing runners lose an email under each fault, in a minute. The machine is full while too many of them run.
 type losing struct {
 	dir     string
-	lost    Record
+	lost    record.Record
 	tooMany int
 	mu      sync.Mutex
 	running int

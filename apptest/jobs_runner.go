@@ -14,6 +14,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/record"
 	"mailproof/apptest/snapshot"
 )
 
@@ -26,10 +27,10 @@ type runner interface {
 // task is the runs without a fault, or the run with one.
 type task struct {
 	Fault     string // "" for none
-	Learned   Learned
+	Learned   record.Learned
 	Snapshots snapshot.Store // of the runs without a fault, which get only its Cache
 	// Schedule is nil for a fault of the catalogue. Otherwise Fault names the folder of the run.
-	Schedule *Schedule
+	Schedule *record.Schedule
 	// Service is set for the member of a [team].
 	Service string
 	// Customer is set for the single order of one of [otherKinds].
@@ -39,9 +40,9 @@ type task struct {
 // outcome of a task.
 type outcome struct {
 	Progress    string // not "": the task goes on
-	Learned     Learned
+	Learned     record.Learned
 	Snapshots   snapshot.Store
-	Record      Record
+	Record      record.Record
 	Error       string
 	NotTestable bool
 	err         error // Error, if it has not crossed a pipe
@@ -116,7 +117,7 @@ func (r *localRunner) do(ctx context.Context, t task, progress func(string)) (o 
 	return o
 }
 
-func (r *localRunner) run(ctx context.Context, c Config, t task, f Fault) (Record, error) {
+func (r *localRunner) run(ctx context.Context, c Config, t task, f Fault) (record.Record, error) {
 	if t.Service != "" {
 		return runService(ctx, c, r.machine, t.Learned, f, t.Service)
 	}
@@ -125,7 +126,7 @@ func (r *localRunner) run(ctx context.Context, c Config, t task, f Fault) (Recor
 
 // learn is a runner's part of [schedule.learn].
 func (r *localRunner) learn(ctx context.Context, c Config) (o outcome) {
-	c.afterFirstRun = func(first Learned) {
+	c.afterFirstRun = func(first record.Learned) {
 		// Without this message, the run is made afterwards.
 		encoded, _ := json.Marshal(task{Fault: aloneRun, Learned: first, Snapshots: r.machine.Snapshots})
 		c.Progress(aloneIsDue + string(encoded))

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/record"
 )
 
 // team is the runners of a fault whose services have a run each. Each member counts as a job.
@@ -58,7 +59,7 @@ func jobsInUse(running map[string]*attempt) (n int) {
 
 // do deals the services out to the members.
 func (t *team) do(ctx context.Context, whole task, progress func(string)) outcome {
-	runs := make([]Record, len(t.services))
+	runs := make([]record.Record, len(t.services))
 	var all errgroup.Group
 	for first, member := range t.members {
 		all.Go(func() error {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/record"
 	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/sleep"
@@ -42,9 +43,9 @@ func (r pretendedRunner) do(ctx context.Context, t task, progress func(string)) 
 		return outcome{err: errors.New("address already in use")}
 	}
 	if r.takesEffect {
-		return outcome{Record: Record{Format: 1, Fault: t.Fault, Witness: "pretended"}}
+		return outcome{Record: record.Record{Format: 1, Fault: t.Fault, Witness: "pretended"}}
 	}
-	return outcome{Record: Record{Format: 1, Fault: t.Fault, Skipped: "pretended"}}
+	return outcome{Record: record.Record{Format: 1, Fault: t.Fault, Skipped: "pretended"}}
 }
 
 func (r pretendedRunner) close() error {
@@ -56,7 +57,7 @@ func (p *pretended) schedule(t *testing.T, now func() load) *schedule {
 	return &schedule{
 		Config: Config{Dir: t.TempDir(), Begin: func(_, _ string) {}, Progress: func(string) {}, Done: func(result.Fault) {}},
 		Jobs:   Jobs{Say: func(string) {}}, load: now, first: pretendedRunner{p, false},
-		records: map[string]Record{}, repeats: map[string]*repeat{},
+		records: map[string]record.Record{}, repeats: map[string]*repeat{},
 		newRunner: func(_ string, beside bool) (runner, error) {
 			p.started.Add(1)
 			return pretendedRunner{p, beside}, nil

@@ -12,6 +12,7 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
 )
 
@@ -50,7 +51,7 @@ func (t *trial) whyNoQueue() string {
 
 // workerSends reports whether a process that serves no port has connected without a fault. It has a queue, even if it
 // was quicker than the end of each order.
-func workerSends(file application.File, l Learned) bool {
+func workerSends(file application.File, l record.Learned) bool {
 	for _, r := range l.Runs {
 		for _, c := range r.Connections {
 			if p, known := file.Processes[c.Process]; known && p.Ready == "" {
@@ -74,9 +75,9 @@ func (t *trial) whyNoBacklog(f *Fault) string {
 	return ""
 }
 
-func (t *trial) onMainChannel() []row {
+func (t *trial) onMainChannel() []ledger.Attempt {
 	main := mainChannel(t.tester.usual).Transport
-	return facts.Filter(t.tester.usual, func(a row) bool { return a.Transport == main })
+	return facts.Filter(t.tester.usual, func(a ledger.Attempt) bool { return a.Transport == main })
 }
 
 // customersForLastEmail is how many of the usual ones order only for the second hit, or for [trial.probeRetry].

@@ -23,9 +23,9 @@ import (
 )
 
 // Learn runs the application twice without a fault and then with single orders, and saves what it has learned in c.Dir.
-func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, error) {
+func Learn(ctx context.Context, c Config, m *application.Machine) (record.Learned, error) {
 	s := &study{Config: c, machine: m}
-	s.Learned = Learned{Format: record.Format, Seed: c.Seed, Settings: settingsOf(c.File), Plain: c.File.Plain, Clock: m.Clock != nil}
+	s.Learned = record.Learned{Format: record.Format, Seed: c.Seed, Settings: settingsOf(c.File), Plain: c.File.Plain, Clock: m.Clock != nil}
 	m.Snapshots.Since = time.Now()
 	err := s.study(ctx)
 	m.Snapshots.Since = time.Time{}
@@ -33,10 +33,10 @@ func Learn(ctx context.Context, c Config, m *application.Machine) (Learned, erro
 		err = cmp.Or(judge.Unclear(s.Learned), judge.Unopenable(s.Learned))
 	}
 	if errors.Is(err, application.ErrHarness) {
-		return Learned{}, err
+		return record.Learned{}, err
 	}
 	if err != nil {
-		return Learned{}, fmt.Errorf("%w: %w%s", ErrNotTestable, err, snapshotHint(m.Snapshots))
+		return record.Learned{}, fmt.Errorf("%w: %w%s", ErrNotTestable, err, snapshotHint(m.Snapshots))
 	}
 	if c.afterFirstRun == nil && len(s.Runs) > 1 {
 		s.Alone = new(runAlone(ctx, c, m, s.Learned))
@@ -62,7 +62,7 @@ func snapshotHint(store snapshot.Store) string {
 
 // study is learning in progress.
 type study struct {
-	Learned
+	record.Learned
 	Config  Config
 	machine *application.Machine
 	// programs are those of the last run.
@@ -74,7 +74,7 @@ func (s *study) study(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Runs = []Record{Record(*first)}
+	s.Runs = []record.Record{record.Record(*first)}
 	m := facts.ModelOf(s.Learned)
 	if m.CountMissing(first.Unswept()) > 0 {
 		return s.watchLoss(ctx)
@@ -91,18 +91,18 @@ func (s *study) study(ctx context.Context) error {
 	}
 	if m.Fewer(first.Unswept(), second.Unswept()) { // the first run may have ended too early
 		s.Notes = append(s.Notes, "The first fault-free run had fewer emails than the second, and was replaced by a third. It may have ended too early, or lost some.")
-		first, s.Runs = second, []Record{Record(*second)}
+		first, s.Runs = second, []record.Record{record.Record(*second)}
 		if second, err = s.run(ctx, 3); err != nil {
 			return err
 		}
 	}
-	s.Runs = []Record{Record(*first), Record(*second)}
+	s.Runs = []record.Record{record.Record(*first), record.Record(*second)}
 	if judge.NeedsSmallSteps(facts.ModelOf(s.Learned)) {
 		s.Config.Progress("a reminder came twice: runs again, with smaller steps of the clock")
 		if second, err = s.run(ctx, 4); err != nil {
 			return err
 		}
-		s.Runs[1] = Record(*second)
+		s.Runs[1] = record.Record(*second)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (s *study) watchLoss(ctx context.Context) error {
 		return context.Cause(ctx) // the first run has its finding all the same
 	}
 	watched := s.Learned
-	watched.Runs = []Record{Record(*second)}
+	watched.Runs = []record.Record{record.Record(*second)}
 	if facts.ModelOf(watched).CountMissing(second.Unswept()) > 0 {
 		s.Runs = watched.Runs
 		return nil
@@ -337,7 +337,7 @@ func (s *study) run(ctx context.Context, n int) (_ *facts.Record, err error) {
 		return nil, fmt.Errorf("%s The logs are in %s\n\n%s", nothingArrived(r, s.Settings.Within), s.Config.Dir, said)
 	case s.Settings.Expect && len(r.Listed) == 0:
 		return nil, mismatch{noRecipient(t.printed, r.Stored())}
-	case facts.ModelOf(Learned{Settings: s.Settings}).AllMissing(r):
+	case facts.ModelOf(record.Learned{Settings: s.Settings}).AllMissing(r):
 		return r, mismatch{wrongCustomers(r, s.Config.File)}
 	}
 	return r, nil

@@ -22,9 +22,9 @@ const (
 )
 
 // runAlone lets the first of the single orders be placed on a fresh system. Skipped says why if that shows nothing.
-func runAlone(ctx context.Context, c Config, m *application.Machine, l Learned) Record {
+func runAlone(ctx context.Context, c Config, m *application.Machine, l record.Learned) record.Record {
 	if c.File.Order == "" {
-		return Record{Skipped: "write order instead of workload"}
+		return record.Record{Skipped: "write order instead of workload"}
 	}
 	// Others often get the values of the first or the last customer. Data from a short list differs between 1 and 18.
 	t, n := newTester(c, m, l), max(c.File.Orders-2, min(c.File.Orders, facts.Several))
@@ -35,26 +35,26 @@ func runAlone(ctx context.Context, c Config, m *application.Machine, l Learned) 
 }
 
 // otherKinds has the $N of the customers who order alone after the first one.
-func otherKinds(l Learned) []int {
+func otherKinds(l record.Learned) []int {
 	customers := facts.ModelOf(l).UnsampledKinds()
 	return customers[:min(len(customers), facts.MaxSingleOrders-1)]
 }
 
 // runOtherAlone is [runAlone] for one of [otherKinds].
-func runOtherAlone(ctx context.Context, c Config, m *application.Machine, l Learned, n int) Record {
+func runOtherAlone(ctx context.Context, c Config, m *application.Machine, l record.Learned, n int) record.Record {
 	f := &Fault{Name: aloneRun, alone: n, onlyCompared: true, dir: fmt.Sprintf("%s-%d", aloneRun, n)}
 	return newTester(c, m, l).runSingleOrder(ctx, f)
 }
 
-func (t *tester) runSingleOrder(ctx context.Context, f *Fault) Record {
+func (t *tester) runSingleOrder(ctx context.Context, f *Fault) record.Record {
 	r, err := t.run(ctx, f, hurried)
 	if err != nil {
-		return Record{Skipped: "the run with a single order failed: " + firstLine(err)}
+		return record.Record{Skipped: "the run with a single order failed: " + firstLine(err)}
 	}
 	if o := r.Orders[0]; o.Failed != "" {
 		r.Skipped = "a single order, by " + o.Email + ", failed"
 	}
-	return Record(*r)
+	return record.Record(*r)
 }
 
 // orderAlone ends as soon as the customer's usual emails have arrived. If they take longer than the first run did,

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 // singleOrderRunner learns nothing, and names itself in the record of the single order.
@@ -20,11 +21,11 @@ func (r singleOrderRunner) do(_ context.Context, t task, progress func(string)) 
 	if t.Fault == "" {
 		encoded, err := json.Marshal(task{Fault: aloneRun})
 		progress(aloneIsDue + string(encoded))
-		return outcome{Learned: Learned{Format: record.Format, Runs: make([]Record, 2)}, err: err}
+		return outcome{Learned: record.Learned{Format: record.Format, Runs: make([]record.Record, 2)}, err: err}
 	}
 	const customer = "customer18@example.com"
-	return outcome{Record: Record{
-		Text: r.name, Orders: []record.Order{{Email: customer}}, Rows: []row{{ID: 1, Recipient: customer, Stored: !r.silent}},
+	return outcome{Record: record.Record{
+		Text: r.name, Orders: []record.Order{{Email: customer}}, Rows: []ledger.Attempt{{ID: 1, Recipient: customer, Stored: !r.silent}},
 		Contents: map[int64]record.Content{1: record.ContentOf([]byte("Subject: Order\r\n\r\nThanks"))},
 	}}
 }

@@ -9,6 +9,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 func TestALogIsFollowedInWholeLines(t *testing.T) {
@@ -24,7 +25,7 @@ func TestALogIsFollowedInWholeLines(t *testing.T) {
 
 func TestNewLinesAreKeptIfAnEmailMayHaveComeTwice(t *testing.T) {
 	for _, storedTwice := range []bool{false, true} {
-		r := &facts.Record{Rows: []row{{Recipient: "ann@shop.test", Stored: storedTwice}, {Recipient: "ann@shop.test", Stored: true}}}
+		r := &facts.Record{Rows: []ledger.Attempt{{Recipient: "ann@shop.test", Stored: storedTwice}, {Recipient: "ann@shop.test", Stored: true}}}
 		live := &trial{tester: new(tester)}
 		live.noteLogs([]record.Output{{File: "worker.log", Text: "error: closed"}}, r, false)
 		require.Equal(t, storedTwice, len(r.Logged) > 0)

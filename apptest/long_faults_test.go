@@ -13,11 +13,12 @@ import (
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
 	"mailproof/apptest/result"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/verify"
 )
 
 // tryQueue runs testdata/queue/app.py with one fault, which lasts for length at most if it is a long one.
-func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (result.Fault, Record) {
+func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (result.Fault, record.Record) {
 	t.Helper()
 	app, err := filepath.Abs("testdata/queue/app.py")
 	require.NoError(t, err)
@@ -44,7 +45,7 @@ func TestLongARetryIsTestedAfterALongOutage(t *testing.T) {
 	long(t)
 	f, saved := tryQueue(t, "", faults.ServiceLongOutage, time.Second, longWithin)
 	require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
-	rejected := facts.Filter(saved.Rows, func(a row) bool { return a.Code == 451 })
+	rejected := facts.Filter(saved.Rows, func(a ledger.Attempt) bool { return a.Code == 451 })
 	require.Equal(t, []string{saved.RetryProbe.Customer}, facts.Map(rejected, facts.RecipientOf))
 }
 

@@ -8,13 +8,14 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/record"
 )
 
 // A long fault gives each service a run of its own. The waits can then overlap, and a finding has only one outage
 // before it. The record of the first service has the others in Continued.
 
 // servicesOf lists the services that get a run each, none for a fault that has a single run.
-func (c Config) servicesOf(f Fault, l Learned) []string {
+func (c Config) servicesOf(f Fault, l record.Learned) []string {
 	if f.traits().Outage == 0 {
 		return nil
 	}
@@ -22,12 +23,12 @@ func (c Config) servicesOf(f Fault, l Learned) []string {
 }
 
 // runEachService makes the runs one after the other. A [team] makes them side by side.
-func runEachService(ctx context.Context, c Config, m *application.Machine, l Learned, f Fault, services []string) (Record, error) {
-	var runs []Record
+func runEachService(ctx context.Context, c Config, m *application.Machine, l record.Learned, f Fault, services []string) (record.Record, error) {
+	var runs []record.Record
 	for _, service := range services {
 		r, err := runService(ctx, c, m, l, f, service)
 		if err != nil {
-			return Record{}, err
+			return record.Record{}, err
 		}
 		runs = append(runs, r)
 	}
@@ -35,7 +36,7 @@ func runEachService(ctx context.Context, c Config, m *application.Machine, l Lea
 }
 
 // runService does not save its record.
-func runService(ctx context.Context, c Config, m *application.Machine, l Learned, f Fault, service string) (Record, error) {
+func runService(ctx context.Context, c Config, m *application.Machine, l record.Learned, f Fault, service string) (record.Record, error) {
 	if len(c.servicesOf(f, l)) > 1 {
 		f.dir = filepath.Join(f.Name, service)
 	}
@@ -46,13 +47,13 @@ func runService(ctx context.Context, c Config, m *application.Machine, l Learned
 	t.model = t.model.WithBackoff(t.backoff)
 	r, err := t.runToVerdict(ctx, &f)
 	if err != nil {
-		return Record{}, err
+		return record.Record{}, err
 	}
 	err = newTester(c, m, l).addRetryControl(ctx, r, f.folder())
-	return Record(*r), err
+	return record.Record(*r), err
 }
 
-func (c Config) saveTogether(l Learned, runs []Record) (Record, error) {
+func (c Config) saveTogether(l record.Learned, runs []record.Record) (record.Record, error) {
 	first := runs[0]
 	first.Continued = runs[1:]
 	return first, c.save(l, first)

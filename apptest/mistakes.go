@@ -50,9 +50,9 @@ func wrongCustomers(r *facts.Record, f application.File) error {
 		return fmt.Errorf(`no email arrived at $EMAIL, such as %s, but at %s.
 %s If the application always sends to the same address, write workload instead of order`, r.Orders[0].Email, judge.Some(received), advice)
 	}
-	arrived := facts.Filter(r.Rows, func(a row) bool { return a.Stored })
+	arrived := facts.Filter(r.Rows, func(a ledger.Attempt) bool { return a.Stored })
 	for _, line := range r.Listed {
-		if a, ok := facts.Find(arrived, func(a row) bool { return facts.RecipientOf(a) == line.Recipient }); ok {
+		if a, ok := facts.Find(arrived, func(a ledger.Attempt) bool { return facts.RecipientOf(a) == line.Recipient }); ok {
 			return fmt.Errorf(`the emails arrived, but none with the subject that expect printed. For %s:
   expect printed: %q
   arrived:        %q
@@ -68,11 +68,11 @@ Either the application sends to the wrong recipients, or expect prints the wrong
 
 // nothingArrived says first what the mail server has seen: if it saw an email, its address is right.
 func nothingArrived(r *facts.Record, within time.Duration) string {
-	if i := slices.IndexFunc(r.Rows, func(a row) bool { return a.Code >= 400 }); i >= 0 {
+	if i := slices.IndexFunc(r.Rows, func(a ledger.Attempt) bool { return a.Code >= 400 }); i >= 0 {
 		return fmt.Sprintf("the mail server refused an email with %q, and none arrived within %s.", r.Rows[i].Reply, within)
 	}
 	switch {
-	case slices.ContainsFunc(r.Rows, func(a row) bool { return a.Stage == "mail" }):
+	case slices.ContainsFunc(r.Rows, func(a ledger.Attempt) bool { return a.Stage == "mail" }):
 		return fmt.Sprintf("the application reached the mail server, but named no recipient, so no email arrived within %s.", within)
 	case len(r.Rows) > 0:
 		return fmt.Sprintf("the application reached the mail server, but finished no email within %s.", within)

@@ -23,7 +23,7 @@ func TestARefusedRecipientIsQuotedAndOnlyAVariableGetsTheHintAboutQuotes(t *test
 
 func TestEmailsThatTheFileDoesNotPromiseAreQuoted(t *testing.T) {
 	r := &facts.Record{
-		Rows:   []row{{Recipient: "ann@example.com", Subject: "Order None", Stored: true}},
+		Rows:   []ledger.Attempt{{Recipient: "ann@example.com", Subject: "Order None", Stored: true}},
 		Orders: []record.Order{{Email: "customer1@example.com"}}, Listed: []record.Line{{Recipient: "ann@example.com", Name: "Order 1"}},
 	}
 	require.Regexp(t, `(?s)"Order 1".*"Order None".*application sends the wrong subject`, wrongCustomers(r, application.File{Expect: "x"}).Error())

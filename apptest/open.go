@@ -18,6 +18,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
 )
@@ -39,7 +40,7 @@ type opener struct {
 	inbox inbox
 	seen  [2]int // the lines of expect and the stored copies, when emails were last looked for
 	hung  int
-	kept  []row // for [trial.openSpoiled]
+	kept  []ledger.Attempt // for [trial.openSpoiled]
 }
 
 // openNew opens the emails that have arrived since the last call, and reports whether there were any. It is called
@@ -55,7 +56,7 @@ func (t *trial) openNew(ctx context.Context) (bool, error) {
 	}
 	if t.opener.seen = seen; t.how == learning {
 		r = r.Unswept()
-		m = facts.ModelOf(Learned{Settings: m.Settings, Runs: []Record{Record(*r)}})
+		m = facts.ModelOf(record.Learned{Settings: m.Settings, Runs: []record.Record{record.Record(*r)}})
 	}
 	due := m.ToOpen(r, 1)
 	if t.hasControls() {
@@ -64,7 +65,7 @@ func (t *trial) openNew(ctx context.Context) (bool, error) {
 	if len(due) == 0 || t.opener.hung >= mostHung {
 		return false, nil
 	}
-	return true, t.openUntilSure(ctx, r, due, func(row) bool { return true })
+	return true, t.openUntilSure(ctx, r, due, func(ledger.Attempt) bool { return true })
 }
 
 // openBeforeRepeat opens the emails of failed orders, as their customers may before the orders are sent again. The last
@@ -72,21 +73,21 @@ func (t *trial) openNew(ctx context.Context) (bool, error) {
 func (t *trial) openBeforeRepeat(ctx context.Context, customers []string) error {
 	r, m := t.snapshot(), t.tester.model
 	all := m.ToOpen(r, 1)
-	ofFailed := func(a row) bool { return slices.Contains(customers, facts.RecipientOf(a)) }
-	due := facts.Filter(all, func(copies []row) bool { return ofFailed(copies[0]) })
+	ofFailed := func(a ledger.Attempt) bool { return slices.Contains(customers, facts.RecipientOf(a)) }
+	due := facts.Filter(all, func(copies []ledger.Attempt) bool { return ofFailed(copies[0]) })
 	if len(due) == 0 {
 		return nil
 	}
-	control, found := facts.Find(all, func(copies []row) bool { return !ofFailed(copies[0]) })
+	control, found := facts.Find(all, func(copies []ledger.Attempt) bool { return !ofFailed(copies[0]) })
 	if found {
 		due = slices.Insert(due, 0, control)
 	}
-	return t.openUntilSure(ctx, r, due, func(a row) bool { return ofFailed(a) || found && a.ID == control[0].ID })
+	return t.openUntilSure(ctx, r, due, func(a ledger.Attempt) bool { return ofFailed(a) || found && a.ID == control[0].ID })
 }
 
 // openUntilSure opens the emails that are due. After a fault, it tries those again that have failed and that are wanted:
 // a few times, and for as long as nothing shows that the application has recovered.
-func (t *trial) openUntilSure(ctx context.Context, r *facts.Record, due [][]row, wanted func(row) bool) error {
+func (t *trial) openUntilSure(ctx context.Context, r *facts.Record, due [][]ledger.Attempt, wanted func(ledger.Attempt) bool) error {
 	recovering, cancel := context.WithTimeout(ctx, t.tester.File.Within)
 	defer cancel()
 	if !r.OpensAgain(r.Closed) {
@@ -100,7 +101,7 @@ func (t *trial) openUntilSure(ctx context.Context, r *facts.Record, due [][]row,
 		if !now.OpensAgain(began) && recovering.Err() == nil {
 			tries++
 		}
-		due = facts.Filter(t.tester.model.ToOpen(now, tries), func(copies []row) bool { return wanted(copies[0]) })
+		due = facts.Filter(t.tester.model.ToOpen(now, tries), func(copies []ledger.Attempt) bool { return wanted(copies[0]) })
 		if len(due) == 0 || t.opener.hung >= mostHung || !sleep.For(ctx, time.Second) {
 			return context.Cause(ctx)
 		}
@@ -108,7 +109,7 @@ func (t *trial) openUntilSure(ctx context.Context, r *facts.Record, due [][]row,
 }
 
 // openEach tries the copies of each email until one works.
-func (t *trial) openEach(ctx context.Context, emails [][]row) error {
+func (t *trial) openEach(ctx context.Context, emails [][]ledger.Attempt) error {
 	r := t.snapshot()
 	for _, a := range r.Rows {
 		if _, read := t.opener.inbox.mails[a.ID]; a.Stored && !read {
@@ -142,7 +143,7 @@ func (t *trial) openEach(ctx context.Context, emails [][]row) error {
 }
 
 // rawMail takes a row of [trial.snapshot].
-func (t *trial) rawMail(a row) ([]byte, bool) {
+func (t *trial) rawMail(a ledger.Attempt) ([]byte, bool) {
 	if a.ID > math.MaxUint32 {
 		return t.Resend.Mail(a.ID & math.MaxUint32)
 	}
@@ -150,7 +151,7 @@ func (t *trial) rawMail(a row) ([]byte, bool) {
 }
 
 // customerOf returns the variables of the order that an email is for. A workload has only a recipient.
-func (t *trial) customerOf(r *facts.Record, a row) map[string]string {
+func (t *trial) customerOf(r *facts.Record, a ledger.Attempt) map[string]string {
 	if n := application.Number(facts.RecipientOf(a)); n > 0 && len(r.Orders) > 0 {
 		variables := t.tester.File.CustomerVariables(n)
 		variables["N"] = strconv.Itoa(r.NumberFor(a))
@@ -160,7 +161,7 @@ func (t *trial) customerOf(r *facts.Record, a row) map[string]string {
 }
 
 // openCopy runs the command once. What an email says reaches it only in variables and in the file.
-func (t *trial) openCopy(ctx context.Context, a row, variables map[string]string, wrong spoiled) (o record.Open, err error) {
+func (t *trial) openCopy(ctx context.Context, a ledger.Attempt, variables map[string]string, wrong spoiled) (o record.Open, err error) {
 	raw, kept := t.rawMail(a)
 	if !kept {
 		return o, fmt.Errorf("open: the mail server no longer has %q to %s", a.Subject, a.Recipient)
@@ -255,7 +256,7 @@ func (t *trial) probe(ctx context.Context, probes []facts.Probe) error {
 		if !sleep.For(ctx, max(pause, p.Age-age)) {
 			break
 		}
-		if err := t.openEach(ctx, [][]row{{a}}); err != nil {
+		if err := t.openEach(ctx, [][]ledger.Attempt{{a}}); err != nil {
 			return err
 		}
 	}

@@ -12,19 +12,20 @@ import (
 	"mailproof/apptest/content"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 // keepForSpoiling takes one email of each kind from those that are due, if another of that kind is left. It is never
 // opened as it is: a one-time link would then fail anyway, and a check of the customer's state would succeed anyway.
-func (o *opener) keepForSpoiling(m *facts.Model, due [][]row) (rest [][]row) {
+func (o *opener) keepForSpoiling(m *facts.Model, due [][]ledger.Attempt) (rest [][]ledger.Attempt) {
 	for i, copies := range due {
 		a := copies[0]
-		sameKind := func(b row) bool { return m.OneKind(a.Subject, b.Subject) }
-		hasTwin := slices.ContainsFunc(due[i+1:], func(other []row) bool { return sameKind(other[0]) })
+		sameKind := func(b ledger.Attempt) bool { return m.OneKind(a.Subject, b.Subject) }
+		hasTwin := slices.ContainsFunc(due[i+1:], func(other []ledger.Attempt) bool { return sameKind(other[0]) })
 		if hasTwin && !slices.ContainsFunc(o.kept, sameKind) {
 			o.kept = append(o.kept, a)
 		}
-		if !slices.ContainsFunc(o.kept, func(b row) bool { return a.ID == b.ID }) {
+		if !slices.ContainsFunc(o.kept, func(b ledger.Attempt) bool { return a.ID == b.ID }) {
 			rest = append(rest, copies)
 		}
 	}

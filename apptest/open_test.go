@@ -11,6 +11,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/fakes/decode"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/infra/setup"
 )
 
@@ -37,7 +38,7 @@ func TestOpenChoosesTheLinkAndTheCode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var b inbox
 			for n := range int64(3) {
-				b.add(row{ID: n, Recipient: fmt.Sprint(n, "@a.test")}, []byte(strings.ReplaceAll(c.mail, "§", fmt.Sprint(n))))
+				b.add(ledger.Attempt{ID: n, Recipient: fmt.Sprint(n, "@a.test")}, []byte(strings.ReplaceAll(c.mail, "§", fmt.Sprint(n))))
 			}
 			link, code := b.choose(1)
 			require.Equal(t, [2]string{c.link, c.code}, [2]string{link, code})
@@ -71,7 +72,7 @@ func TestSpoilingChangesOnlyTheSecret(t *testing.T) {
 				}
 				var b inbox
 				for n := range int64(4) {
-					b.add(row{ID: n, Recipient: fmt.Sprint(n, "@a.test")}, mail(n))
+					b.add(ledger.Attempt{ID: n, Recipient: fmt.Sprint(n, "@a.test")}, mail(n))
 				}
 				wrong := b.spoil(1)
 				link, code := b.choose(1)

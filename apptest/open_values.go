@@ -8,6 +8,7 @@ import (
 	"mailproof/apptest/content"
 	"mailproof/apptest/facts"
 	"mailproof/fakes/decode"
+	"mailproof/fakes/ledger"
 )
 
 // longestValue limits the bytes of $LINK and $CODE.
@@ -25,7 +26,7 @@ type candidates struct{ links, codes []string }
 
 var origin = regexp.MustCompile(`^\w+://[^/?#]*`)
 
-func (b *inbox) add(a row, raw []byte) {
+func (b *inbox) add(a ledger.Attempt, raw []byte) {
 	if b.mails == nil {
 		*b = inbox{map[int64]candidates{}, map[string]bool{}, map[string]map[string]bool{}}
 	}

@@ -15,6 +15,7 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
 	"mailproof/internal/textfile"
@@ -120,7 +121,7 @@ func (t *trial) untilHangsShow() (left time.Duration) {
 
 // makeDue moves the clock for an application that sends nothing before that: the fault waits for its emails.
 func (t *trial) makeDue(ctx context.Context) error {
-	if !sleep.For(ctx, t.tester.File.Quiet) || slices.ContainsFunc(t.snapshot().Rows, func(a row) bool { return t.tester.model.IsCustomer(facts.RecipientOf(a)) }) {
+	if !sleep.For(ctx, t.tester.File.Quiet) || slices.ContainsFunc(t.snapshot().Rows, func(a ledger.Attempt) bool { return t.tester.model.IsCustomer(facts.RecipientOf(a)) }) {
 		return nil
 	}
 	if err := t.readExpect(ctx); err != nil {

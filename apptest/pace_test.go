@@ -9,6 +9,7 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 // paced runs a pace against an application whose missing emails come one after the other, each due
@@ -137,11 +138,11 @@ func TestASchedulerMayRepeatAJobThatIsPendingAfterAKillOrSIGTERM(t *testing.T) {
 }
 
 func TestStartTimeoutCountsOnlyUntilTheSenderShowsItself(t *testing.T) {
-	m := facts.ModelOf(Learned{Settings: record.Settings{Within: time.Minute}})
+	m := facts.ModelOf(record.Learned{Settings: record.Settings{Within: time.Minute}})
 	p := newPace(m, hurried, false, 0, history{start: 3 * time.Minute})
 	killed := []application.Event{{At: 2, Process: "worker", What: application.Killed}}
 	deadline := func(attempt int64) time.Duration {
-		r := &facts.Record{Rows: []row{{From: attempt, To: attempt}}, Events: killed, Closed: 4}
+		r := &facts.Record{Rows: []ledger.Attempt{{From: attempt, To: attempt}}, Events: killed, Closed: 4}
 		return time.Duration(p.deadline(m.View(r)))
 	}
 	require.Equal(t, 3*time.Minute, deadline(1))

@@ -19,7 +19,7 @@ func WithQuickTime(c Config, limit time.Duration) Config {
 
 // applicable returns the faults that can happen to the application as it was seen without a fault, and for each other one
 // the reason. If none can, it keeps all: a test without a fault must not pass.
-func (c Config) applicable(all []Fault, l Learned) (kept []Fault, whyNot map[string]string) {
+func (c Config) applicable(all []Fault, l record.Learned) (kept []Fault, whyNot map[string]string) {
 	whyNot = map[string]string{}
 	for _, f := range all {
 		required := f.Name == facts.LongOutage && c.File.Outage != 0 // its skip is the verdict

@@ -15,24 +15,25 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/record"
 	"mailproof/internal/sleep"
 )
 
 // replayed is a runner that takes as long as the saved run of a fault did, or else as long as its runs usually do.
 type replayed struct {
 	samples
-	saved []Record
+	saved []record.Record
 }
 
 func (r replayed) do(ctx context.Context, t task, _ func(string)) outcome {
 	seconds := r.median(t.Fault)
-	if at := slices.IndexFunc(r.saved, func(saved Record) bool { return saved.Fault == t.Fault }); at >= 0 {
+	if at := slices.IndexFunc(r.saved, func(saved record.Record) bool { return saved.Fault == t.Fault }); at >= 0 {
 		seconds = r.saved[at].Seconds
 	}
 	if !sleep.For(ctx, toDuration(seconds)) {
 		return outcome{err: ctx.Err()}
 	}
-	return outcome{Record: Record{Format: 1, Fault: t.Fault, Witness: "replayed"}}
+	return outcome{Record: record.Record{Format: 1, Fault: t.Fault, Witness: "replayed"}}
 }
 
 func (replayed) close() error { return nil }

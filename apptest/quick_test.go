@@ -10,6 +10,7 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 func TestAQuickTestRunsTheFurtherFaultsThatFit(t *testing.T) {
@@ -49,10 +50,10 @@ func TestAQuickTestWithEveryFaultIsAWholeOne(t *testing.T) {
 	s := new(pretended).schedule(t, quietMachine)
 	for _, f := range FaultsOf(s.File) {
 		require.NotContains(t, s.quickNote(), "whole test")
-		s.records[f.Name] = Record{}
+		s.records[f.Name] = record.Record{}
 	}
 	require.Contains(t, s.quickNote(), "whole test")
-	s.records[faults.StepSlow] = Record{Breaks: &record.Breaks{Cases: []faults.Case{{Untried: faults.NotInQuickTest}}}}
+	s.records[faults.StepSlow] = record.Record{Breaks: &record.Breaks{Cases: []faults.Case{{Untried: faults.NotInQuickTest}}}}
 	require.NotContains(t, s.quickNote(), "whole test")
 }
 
@@ -64,14 +65,14 @@ func TestAQuickTestAlwaysHoldsTheCommitOfAnOrder(t *testing.T) {
 
 func TestAQuickTestChoosesByWhatWasSeen(t *testing.T) {
 	for name, c := range map[string]struct {
-		sent       row
+		sent       ledger.Attempt
 		has, lacks []string
 	}{
-		"SMTP":          {row{Transport: "smtp"}, []string{"deferred-address"}, []string{"batch-partly-failed", "error-after-storing"}},
-		"single emails": {row{Transport: "postmark"}, []string{"error-after-storing"}, []string{"batch-partly-failed", "partly-rejected", "deferred-address"}},
-		"batches":       {row{Transport: "postmark", Batch: true}, []string{"batch-partly-failed"}, []string{"partly-rejected", "step-fails"}},
+		"SMTP":          {ledger.Attempt{Transport: "smtp"}, []string{"deferred-address"}, []string{"batch-partly-failed", "error-after-storing"}},
+		"single emails": {ledger.Attempt{Transport: "postmark"}, []string{"error-after-storing"}, []string{"batch-partly-failed", "partly-rejected", "deferred-address"}},
+		"batches":       {ledger.Attempt{Transport: "postmark", Batch: true}, []string{"batch-partly-failed"}, []string{"partly-rejected", "step-fails"}},
 	} {
-		l := Learned{Runs: []Record{{Rows: []row{c.sent}}}}
+		l := record.Learned{Runs: []record.Record{{Rows: []ledger.Attempt{c.sent}}}}
 		kept, whyNot := Config{}.applicable(Faults(), l)
 		require.Subset(t, faultNames(kept), c.has, name)
 		for _, fault := range c.lacks {
@@ -88,6 +89,6 @@ func TestAQuickTestChoosesByWhatWasSeen(t *testing.T) {
 func TestAQuickTestWithoutAnApplicableFaultKeepsThemAll(t *testing.T) {
 	chosen, err := choose([]string{"partly-rejected"})
 	require.NoError(t, err)
-	kept, _ := Config{}.applicable(chosen, Learned{})
+	kept, _ := Config{}.applicable(chosen, record.Learned{})
 	require.Len(t, kept, 1, "or it would pass without a fault")
 }

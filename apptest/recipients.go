@@ -5,13 +5,15 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
+	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 const noSharedEmail = "no email to a customer has two recipients over SMTP; an API accepts or rejects them together"
 
 // oneOfSeveral chooses whom [faults.PartlyRejected] rejects. In the first email with several recipients it is
 // the one beside the customer, which shows a retry to all. In the last it is the customer, which shows a missing retry.
-func oneOfSeveral(l Learned) (chosen []faults.Recipient) {
+func oneOfSeveral(l record.Learned) (chosen []faults.Recipient) {
 	if len(l.Runs) == 0 {
 		return nil
 	}
@@ -51,7 +53,7 @@ func oneOfSeveral(l Learned) (chosen []faults.Recipient) {
 		chosen = append(chosen, shared[len(shared)-1][1])
 	}
 	for i, r := range chosen {
-		if !slices.ContainsFunc(l.Runs[len(l.Runs)-1].Rows, func(a row) bool { return a.Recipient == r.Address }) {
+		if !slices.ContainsFunc(l.Runs[len(l.Runs)-1].Rows, func(a ledger.Attempt) bool { return a.Recipient == r.Address }) {
 			chosen[i].Address = ""
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 func TestOneRecipientIsRejectedOnlyInEmailsThatHaveSeveral(t *testing.T) {
@@ -26,7 +27,7 @@ func TestOneRecipientIsRejectedOnlyInEmailsThatHaveSeveral(t *testing.T) {
 		"an API":                  {"ses", "c#,archive", 6, "[]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := Learned{Runs: make([]Record, 2)}
+			l := record.Learned{Runs: make([]record.Record, 2)}
 			l.Settings.Order = true
 			for i := range l.Runs {
 				r := &l.Runs[i]
@@ -35,7 +36,7 @@ func TestOneRecipientIsRejectedOnlyInEmailsThatHaveSeveral(t *testing.T) {
 					for kind, email := range strings.Fields(strings.NewReplacer("#", fmt.Sprint(n), "?", fmt.Sprint(i)).Replace(c.emails)) {
 						r.Closed += 10
 						for to := range strings.SplitSeq(email, ",") {
-							r.Rows = append(r.Rows, row{
+							r.Rows = append(r.Rows, ledger.Attempt{
 								ID: int64(len(r.Rows) + 1), Transport: c.transport, Recipient: to + "@x.test", Stored: true, ReplyWritten: true,
 								Subject: fmt.Sprint([]string{"Welcome ", "Notice ", "Receipt "}[kind], n), From: r.Closed - 2, DotAt: r.Closed - 1, To: r.Closed,
 							})

@@ -12,6 +12,7 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
 )
@@ -77,7 +78,7 @@ func (t *trial) undisturbed() (so bool) {
 		return m.IsCustomer(o.Email) && (o.To == 0 || o.Failed != "" || m.Served(rows, o.Email) == 0)
 	}
 	t.update(func(r *facts.Record) { so = len(r.Cancels) == 0 && !slices.ContainsFunc(r.Orders, unserved) })
-	return so && !slices.ContainsFunc(rows, row.Open) && facts.Healthy(t.Events(), now-1, now) > 0
+	return so && !slices.ContainsFunc(rows, ledger.Attempt.Open) && facts.Healthy(t.Events(), now-1, now) > 0
 }
 
 // awaitReady waits for the processes that have ready, if an order has just failed or a process has ended since the

@@ -9,10 +9,11 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
 )
 
 // faultOf is the whole schedule as one.
-func faultOf(s Schedule, name string) Fault {
+func faultOf(s record.Schedule, name string) Fault {
 	f := Fault{Name: name, Text: "the faults are " + s.String(), schedule: &s}
 	f.kind = faults.Chained(s.Chains, f.watched())
 	f.kind.Copies = s.Copies
@@ -40,7 +41,7 @@ type Menu struct {
 	LeftOut map[string]string
 }
 
-func (c Config) menu(l Learned) Menu {
+func (c Config) menu(l record.Learned) Menu {
 	t := facts.ModelOf(l)
 	m := Menu{LeftOut: map[string]string{}, Emails: judge.Conclude(l, nil).Expected}
 	for n := 1; c.File.Order != "" && n <= c.File.Orders; n++ {
@@ -66,7 +67,7 @@ func (c Config) menu(l Learned) Menu {
 }
 
 // undrawn says why no schedule can have a fault, "" if one can.
-func (c Config) undrawn(f Fault, m Menu, l Learned) string {
+func (c Config) undrawn(f Fault, m Menu, l record.Learned) string {
 	once := f.kind.Once
 	switch {
 	case once == nil:
@@ -87,7 +88,7 @@ func (c Config) undrawn(f Fault, m Menu, l Learned) string {
 }
 
 // Fits returns an error if the application cannot be run with a schedule.
-func (m Menu) Fits(s Schedule) error {
+func (m Menu) Fits(s record.Schedule) error {
 	customers := 0
 	for _, c := range s.Chains {
 		customers += max(1, c.Customers)

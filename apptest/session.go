@@ -38,14 +38,14 @@ type Session struct {
 	missed, missedAgain int
 }
 
-// Tried is the run of a [Schedule].
+// Tried is the run of a [record.Schedule].
 type Tried struct {
 	Result result.Fault
 	// Broken names the checks that fail, the worst first.
 	Broken []string
 	// Chains says for each chain that was begun what it has done.
 	Chains []faults.Met
-	record Record
+	record record.Record
 }
 
 // Names reports whether an email of this customer is a finding.
@@ -107,7 +107,7 @@ func (s *Session) Close() error {
 
 // Run runs a schedule in a folder below that of the session. If other runs may have caused its result, it
 // runs it again alone, and says so in [result.Fault.Alone].
-func (s *Session) Run(ctx context.Context, plan Schedule, dir string) (Tried, error) {
+func (s *Session) Run(ctx context.Context, plan record.Schedule, dir string) (Tried, error) {
 	name, err := filepath.Rel(s.schedule.Dir, dir)
 	if err != nil {
 		return Tried{}, err
@@ -154,7 +154,7 @@ func (s *Session) keepCrowded(dir string) error {
 	return os.Rename(dir, filepath.Join(s.schedule.Dir, name))
 }
 
-func (s *Session) attempt(ctx context.Context, pool *runners, plan Schedule, name string) *attempt {
+func (s *Session) attempt(ctx context.Context, pool *runners, plan record.Schedule, name string) *attempt {
 	a := new(attempt)
 	s.mu.Lock()
 	a.runner, a.outcome.err = pool.take()
@@ -171,7 +171,7 @@ func (s *Session) attempt(ctx context.Context, pool *runners, plan Schedule, nam
 	return a
 }
 
-func (s *Session) tried(r Record, alone string) Tried {
+func (s *Session) tried(r record.Record, alone string) Tried {
 	m := facts.ModelOf(s.schedule.learned)
 	t := Tried{Result: judge.Judge(s.schedule.learned, r), Broken: judge.Broken(m, (*facts.Record)(&r)), record: r}
 	if t.Result.Alone = alone; r.Breaks != nil {
@@ -194,7 +194,7 @@ func (s *Session) Keep(t *Tried, name, command string) error {
 
 // Conclude is the report of a session that shows these runs.
 func (s *Session) Conclude(kept ...Tried) result.Application {
-	var records []Record
+	var records []record.Record
 	for _, t := range kept {
 		records = append(records, t.record)
 	}

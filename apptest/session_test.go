@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/record"
 )
 
 type runnerFunc func(task) outcome
@@ -29,7 +30,7 @@ func TestASearchKeepsACrowdedRunThatLostEmails(t *testing.T) {
 	})}
 	s.alone.idle = []runner{runnerFunc(func(task) outcome { return outcome{Record: saved.Learned.Runs[0]} })}
 
-	tried, err := s.Run(t.Context(), Schedule{}, dir)
+	tried, err := s.Run(t.Context(), record.Schedule{}, dir)
 	require.NoError(t, err)
 	require.Zero(t, tried.Result.Lost)
 	require.DirExists(t, filepath.Join(s.schedule.Dir, "crowded-1", "logs"))

@@ -16,6 +16,7 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 // Why steps cannot be broken.
@@ -25,7 +26,7 @@ const (
 )
 
 // unbreakable says why a fault needs no run, "" if it needs one.
-func (c Config) unbreakable(f Fault, l Learned) string {
+func (c Config) unbreakable(f Fault, l record.Learned) string {
 	switch {
 	case f.traits().Needs == faults.NeedsSharedEmail && len(oneOfSeveral(l)) == 0:
 		return noSharedEmail
@@ -44,10 +45,10 @@ func (c Config) unbreakable(f Fault, l Learned) string {
 }
 
 // withoutRun saves the record of a fault that cannot be injected.
-func (c Config) withoutRun(f Fault, why string) (Record, error) {
-	r := Record{Format: record.Format, Fault: f.Name, Text: f.Text, Command: c.Again(f.Name), Skipped: why, Inapplicable: true}
+func (c Config) withoutRun(f Fault, why string) (record.Record, error) {
+	r := record.Record{Format: record.Format, Fault: f.Name, Text: f.Text, Command: c.Again(f.Name), Skipped: why, Inapplicable: true}
 	if err := os.MkdirAll(filepath.Join(c.Dir, f.Name), 0o777); err != nil {
-		return Record{}, err
+		return record.Record{}, err
 	}
 	return r, record.Save(filepath.Join(c.Dir, f.Name, record.RecordFile), r)
 }
@@ -131,7 +132,7 @@ func (t *trial) openDesk(a *faults.Application, placed int) {
 		return t.beginOrder(ctx)
 	}
 	a.Served = func(customer string) bool {
-		got := slices.DeleteFunc(t.Ledger(), func(a row) bool { return !a.Stored || facts.RecipientOf(a) != customer })
+		got := slices.DeleteFunc(t.Ledger(), func(a ledger.Attempt) bool { return !a.Stored || facts.RecipientOf(a) != customer })
 		return m.Delay > 0 || len(got) >= m.Due(customer)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
+	"mailproof/fakes/ledger"
 )
 
 // supply is how many orders a run with a fault may place. It places those of the fault-free runs, and further
@@ -45,7 +46,7 @@ func (t *trial) announceOrder(n int) {
 }
 
 // whyNoCustomer reads a fault-free run. It returns "" if the order has succeeded, and its emails have arrived.
-func whyNoCustomer(m *facts.Model, rows []row, o record.Order) string {
+func whyNoCustomer(m *facts.Model, rows []ledger.Attempt, o record.Order) string {
 	const text = "the application takes only %d customers: without a fault, the order of %s %s"
 	switch n := application.Number(o.Email); {
 	case o.Failed != "":

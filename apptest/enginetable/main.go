@@ -17,7 +17,6 @@ import (
 	"slices"
 	"strings"
 
-	"mailproof/apptest"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
@@ -109,7 +108,7 @@ func read(file string) (res result.Application, err error) {
 		if f.Lost == 0 || f.Name == facts.NoFault {
 			continue
 		}
-		var saved apptest.Record
+		var saved record.Record
 		if err := decode(filepath.Join(filepath.Dir(file), f.Name, "record.json"), &saved); err != nil {
 			return res, err
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/apptest"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
 	"mailproof/apptest/result"
@@ -41,7 +40,7 @@ func TestQueueIsNotBlamedForAnOrderThatFailed(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, data, 0o666))
 		return file
 	}
-	save("service-restarted/record.json", apptest.Record{Orders: []record.Order{{Email: "a"}, {Email: "b", Failed: "500"}}})
+	save("service-restarted/record.json", record.Record{Orders: []record.Order{{Email: "a"}, {Email: "b", Failed: "500"}}})
 	res, err := read(save("summary.json", result.Application{Faults: []result.Fault{{
 		Name: faults.ServiceRestarted, Verdict: verify.Fail, Lost: 2, OrdersFailed: 1,
 		Emails: []result.Mail{{Recipient: "a", What: result.MailNotArrived}, {Recipient: "b", What: result.MailNotArrived}},
@@ -49,7 +48,7 @@ func TestQueueIsNotBlamedForAnOrderThatFailed(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "**1 lost**", cell([]result.Application{res}, []string{faults.ServiceRestarted}))
 
-	save("service-restarted/record.json", apptest.Record{Pending: new(2)})
+	save("service-restarted/record.json", record.Record{Pending: new(2)})
 	res, err = read(filepath.Join(dir, "summary.json"))
 	require.NoError(t, err)
 	require.Equal(t, "**2 late**", cell([]result.Application{res}, []string{faults.ServiceRestarted}))

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/apptest"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
 	"mailproof/apptest/result"
 	"mailproof/apptest/testreport"
 	"mailproof/harness/summary"
@@ -82,8 +82,8 @@ func runOfTest(t *testing.T, name string) (string, result.Application) {
 	text, err := gzip.NewReader(strings.NewReader(string(packed)))
 	require.NoError(t, err)
 	var run struct {
-		Learned apptest.Learned
-		Records []apptest.Record
+		Learned record.Learned
+		Records []record.Record
 	}
 	require.NoError(t, json.NewDecoder(text).Decode(&run))
 	dir := t.TempDir()

@@ -48,7 +48,7 @@ type applicationSearch struct {
 	binary string // how the user has called mailproof
 	path   string // of the application's file
 	config apptest.Config
-	given  apptest.Schedule // only for a replay
+	given  record.Schedule // only for a replay
 }
 
 func (a *applicationSearch) isReplay() bool { return a.flags.schedule != "" }

@@ -15,6 +15,7 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
 	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 )
@@ -105,8 +106,8 @@ func TestSkipIsTheOppositeOfOnly(t *testing.T) {
 func TestAQuickTestKeepsTheBaselineOfTheOtherFaults(t *testing.T) {
 	const records = "../../apptest/judge/testdata/records/"
 	broken, fixed := fixture.ReadCase(t, records+"dual-write.json.gz"), fixture.ReadCase(t, records+"dual-write.fixed.json.gz")
-	quick := func(s fixture.Saved) []apptest.Record {
-		return slices.DeleteFunc(slices.Clone(s.Records), func(r apptest.Record) bool { return !apptest.IsQuick(r.Fault) })
+	quick := func(s fixture.Saved) []record.Record {
+		return slices.DeleteFunc(slices.Clone(s.Records), func(r record.Record) bool { return !apptest.IsQuick(r.Fault) })
 	}
 	whole := judge.Baseline(broken.Learned, broken.Records)
 	broken.Learned.Baseline, fixed.Learned.Baseline = whole, whole

@@ -49,7 +49,7 @@ type simulated struct {
 	idle    bool
 }
 
-func (s simulated) Run(_ context.Context, plan apptest.Schedule, _ string) (t apptest.Tried, _ error) {
+func (s simulated) Run(_ context.Context, plan record.Schedule, _ string) (t apptest.Tried, _ error) {
 	time.Sleep(20 * time.Second) // of synctest
 	t.Result.Verdict = verify.Pass
 	for _, c := range plan.Chains {
