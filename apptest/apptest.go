@@ -19,6 +19,7 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/joblog"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/apptest/result"
 	"mailproof/apptest/snapshot"
@@ -90,7 +91,7 @@ type tester struct {
 	usual    []ledger.Attempt // the customers' stored attempts of a run without a fault, by time
 	workload time.Duration    // the longest
 	supply   supply
-	stand    time.Duration // see [pace]
+	stand    time.Duration // see [pace.Pace]
 	backoff  time.Duration // see [record.Record.Backoff]
 	// ordersLackClock is true if order does not get the fake clock in a long outage: see [tester.runAroundClash].
 	ordersLackClock bool
@@ -155,6 +156,9 @@ func (c Config) save(l record.Learned, r record.Record) error {
 		record.Save(filepath.Join(c.Dir, r.Fault, "exemptions.json"), judge.Exempted(l, r)))
 }
 
+// standMargin is added to the time that a duplicate took in the first run.
+const standMargin = 10 * time.Second
+
 // runToVerdict runs a fault, and whatever else its verdict needs.
 func (t *tester) runToVerdict(ctx context.Context, f *Fault) (*facts.Record, error) {
 	t.stand = 0
@@ -162,7 +166,7 @@ func (t *tester) runToVerdict(ctx context.Context, f *Fault) (*facts.Record, err
 	if f.Name == facts.LongOutage {
 		run = t.runAroundClash
 	}
-	r, err := run(ctx, f, hurried)
+	r, err := run(ctx, f, pace.Hurried)
 	if err == nil {
 		r, err = t.tryRequiredOutage(ctx, f, r)
 	}
@@ -175,10 +179,10 @@ func (t *tester) runToVerdict(ctx context.Context, f *Fault) (*facts.Record, err
 	}
 	if r.Skipped == "" && r.LongOutage == nil && (duplicate || t.model.LateByStep(r)) {
 		t.Progress("runs again, and waits before the clock is moved")
-		r, err = t.repeat(ctx, f, r, patient)
+		r, err = t.repeat(ctx, f, r, pace.Patient)
 	} else if judge.ClockMayHaveExpired(t.model, r) {
 		t.Progress("runs again, and waits before the clock is moved")
-		r, err = t.repeat(ctx, f, r, wary)
+		r, err = t.repeat(ctx, f, r, pace.Wary)
 	}
 	if err == nil {
 		err = t.measureLifetimes(ctx, r)
@@ -191,7 +195,7 @@ func (t *tester) runToVerdict(ctx context.Context, f *Fault) (*facts.Record, err
 }
 
 // repeat runs a fault again, patiently.
-func (t *tester) repeat(ctx context.Context, f *Fault, first *facts.Record, how manner) (*facts.Record, error) {
+func (t *tester) repeat(ctx context.Context, f *Fault, first *facts.Record, how pace.Manner) (*facts.Record, error) {
 	run := func() (*facts.Record, error) { return t.runInSupply(ctx, f, how) }
 	return t.runAgain(f, first, run, func(second *facts.Record) *facts.Record { return judge.Counting(t.model, first, second) })
 }
@@ -215,21 +219,11 @@ func (t *tester) runAgain(f *Fault, first *facts.Record, run func() (*facts.Reco
 	return r, ofHarness(err)
 }
 
-// manner is the purpose of a run.
-type manner int
-
-const (
-	hurried  manner = iota // with a fault
-	patient                // the same, but the clock stands until within is over
-	wary                   // the same, but for a minute at most
-	learning               // without a fault
-)
-
 // systems numbers them: each needs a database of its own.
 var systems atomic.Int64
 
 // run starts a fresh system, lets it work with the fault, and waits until it has sent its emails.
-func (t *tester) run(ctx context.Context, f *Fault, how manner) (r *facts.Record, err error) {
+func (t *tester) run(ctx context.Context, f *Fault, how pace.Manner) (r *facts.Record, err error) {
 	began, dir := time.Now(), filepath.Join(t.Dir, f.folder())
 	t.Progress(runBegins)
 	if err := errors.Join(t.machine.Clock.Set(0), putAside(dir)); err != nil {
@@ -296,7 +290,7 @@ func (t *tester) newJobLog(f *Fault) *joblog.Log {
 
 // hasControls reports whether this is the fault-free run that ends with [record.Controls].
 func (t *trial) hasControls() bool {
-	return t.how == learning && !slices.ContainsFunc(t.tester.learned.Runs, func(r record.Record) bool { return r.Controls != nil })
+	return t.how == pace.Learning && !slices.ContainsFunc(t.tester.learned.Runs, func(r record.Record) bool { return r.Controls != nil })
 }
 
 // control makes the experiments that must not change what is learned from the closed record.
@@ -335,7 +329,7 @@ type trial struct {
 	*application.System
 	tester  *tester
 	dir     string // of its logs
-	how     manner
+	how     pace.Manner
 	run     effect
 	desk    *desk  // nil unless the fault places orders
 	wakeups uint64 // at the last step
@@ -460,7 +454,7 @@ func (t *trial) work(ctx context.Context, f *Fault) error {
 			return nil
 		}
 	}
-	if t.how == learning && t.snapshot().NothingOrdered() {
+	if t.how == pace.Learning && t.snapshot().NothingOrdered() {
 		return nil
 	}
 	if f.countsCustomers {

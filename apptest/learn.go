@@ -16,6 +16,7 @@ import (
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/apptest/snapshot"
 	"mailproof/harness/verify"
@@ -266,8 +267,8 @@ type needsPlainer struct{ application.Plain }
 func (p needsPlainer) Error() string { return p.String() }
 
 // unlessPlainer returns err, or that the first run must be repeated.
-func (t *tester) unlessPlainer(system *application.System, how manner, err error) error {
-	if how != learning || len(t.learned.Runs) > 0 {
+func (t *tester) unlessPlainer(system *application.System, how pace.Manner, err error) error {
+	if how != pace.Learning || len(t.learned.Runs) > 0 {
 		return err
 	}
 	if file, ok := system.Plainer(); ok {
@@ -288,7 +289,7 @@ const (
 
 // givesUpOrders reports whether the first run has shown that order does not work.
 func (t *trial) givesUpOrders() bool {
-	if t.how != learning || len(t.tester.learned.Runs) > 0 {
+	if t.how != pace.Learning || len(t.tester.learned.Runs) > 0 {
 		return false
 	}
 	r := t.snapshot()
@@ -319,7 +320,7 @@ func (s *study) run(ctx context.Context, n int) (_ *facts.Record, err error) {
 			err = fmt.Errorf("the application requested %q, which the fake does not have, and got 404.\nThen %w", strings.Join(t.unknownRoutes, ", "), err)
 		}
 	}()
-	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", facts.NoFault, n)}, learning)
+	r, err := t.run(ctx, &Fault{Name: fmt.Sprintf("%s-%d", facts.NoFault, n)}, pace.Learning)
 	if err != nil {
 		return nil, err
 	}

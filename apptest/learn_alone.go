@@ -12,6 +12,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/internal/sleep"
 )
@@ -47,7 +48,7 @@ func runOtherAlone(ctx context.Context, c Config, m *application.Machine, l reco
 }
 
 func (t *tester) runSingleOrder(ctx context.Context, f *Fault) record.Record {
-	r, err := t.run(ctx, f, hurried)
+	r, err := t.run(ctx, f, pace.Hurried)
 	if err != nil {
 		return record.Record{Skipped: "the run with a single order failed: " + firstLine(err)}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
@@ -140,13 +141,13 @@ func (t *trial) noteLogs(outputs []record.Output, r *facts.Record, missing bool)
 	for name, parts := range texts {
 		logs[name] = strings.Join(parts, "")
 	}
-	if t.how == learning {
+	if t.how == pace.Learning {
 		r.LogShapes = record.LogShapes(logs)
 	}
 	if !missing && !mayHaveCopies(r) {
 		return
 	}
-	if t.how != learning {
+	if t.how != pace.Learning {
 		r.NewLogLine = record.NewLogLine(logs, t.tester.learned.Runs)
 		r.Logged = record.NewLines(outputs, t.tester.learned.Runs)
 		return

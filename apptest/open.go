@@ -16,7 +16,9 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/inbox"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
@@ -37,7 +39,7 @@ const (
 
 // opener is the state of the command open in a run.
 type opener struct {
-	inbox inbox
+	inbox inbox.Inbox
 	seen  [2]int // the lines of expect and the stored copies, when emails were last looked for
 	hung  int
 	kept  []ledger.Attempt // for [trial.openSpoiled]
@@ -51,10 +53,10 @@ func (t *trial) openNew(ctx context.Context) (bool, error) {
 	}
 	r, m := t.snapshot(), t.tester.model
 	seen := [2]int{len(r.Listed), r.Stored()}
-	if seen == t.opener.seen || t.how == learning && r.Swept > 0 {
+	if seen == t.opener.seen || t.how == pace.Learning && r.Swept > 0 {
 		return false, nil
 	}
-	if t.opener.seen = seen; t.how == learning {
+	if t.opener.seen = seen; t.how == pace.Learning {
 		r = r.Unswept()
 		m = facts.ModelOf(record.Learned{Settings: m.Settings, Runs: []record.Record{record.Record(*r)}})
 	}
@@ -94,7 +96,7 @@ func (t *trial) openUntilSure(ctx context.Context, r *facts.Record, due [][]ledg
 		_ = t.AwaitReady(recovering) // the tries show it if a process has not come back
 	}
 	for began, tries := r.Closed, openTries; ; {
-		if err := t.openEach(ctx, due); err != nil || t.how == learning {
+		if err := t.openEach(ctx, due); err != nil || t.how == pace.Learning {
 			return err
 		}
 		now := t.snapshot()
@@ -112,9 +114,9 @@ func (t *trial) openUntilSure(ctx context.Context, r *facts.Record, due [][]ledg
 func (t *trial) openEach(ctx context.Context, emails [][]ledger.Attempt) error {
 	r := t.snapshot()
 	for _, a := range r.Rows {
-		if _, read := t.opener.inbox.mails[a.ID]; a.Stored && !read {
+		if a.Stored && !t.opener.inbox.Has(a.ID) {
 			raw, _ := t.rawMail(a) // openCopy reports one that is gone
-			t.opener.inbox.add(a, raw)
+			t.opener.inbox.Add(a, raw)
 		}
 	}
 	for i, copies := range emails {
@@ -161,7 +163,7 @@ func (t *trial) customerOf(r *facts.Record, a ledger.Attempt) map[string]string 
 }
 
 // openCopy runs the command once. What an email says reaches it only in variables and in the file.
-func (t *trial) openCopy(ctx context.Context, a ledger.Attempt, variables map[string]string, wrong spoiled) (o record.Open, err error) {
+func (t *trial) openCopy(ctx context.Context, a ledger.Attempt, variables map[string]string, wrong inbox.Spoiled) (o record.Open, err error) {
 	raw, kept := t.rawMail(a)
 	if !kept {
 		return o, fmt.Errorf("open: the mail server no longer has %q to %s", a.Subject, a.Recipient)
@@ -171,13 +173,13 @@ func (t *trial) openCopy(ctx context.Context, a ledger.Attempt, variables map[st
 		return o, err
 	}
 	defer func() { _ = os.Remove(file.Name()) }()
-	_, err = file.Write(wrong.email(raw))
+	_, err = file.Write(wrong.Email(raw))
 	if err = errors.Join(err, file.Close()); err != nil {
 		return o, err
 	}
 	o.Row = a.ID
-	link, code := t.opener.inbox.choose(a.ID)
-	o.Link, o.Code = wrong.link(link), wrong.code(code)
+	link, code := t.opener.inbox.Choose(a.ID)
+	o.Link, o.Code = wrong.Link(link), wrong.Code(code)
 	maps.Copy(variables, t.tester.File.Extra) // the command may check the expiry itself, so it needs the application's clock
 	variables["LINK"], variables["CODE"], variables["MAIL_FILE"] = o.Link, o.Code, file.Name()
 
@@ -221,7 +223,7 @@ func (t *tester) measureLifetimes(ctx context.Context, r *facts.Record) error {
 	if len(probes) == 0 {
 		return nil
 	}
-	control, err := t.run(ctx, &Fault{Name: filepath.Join(r.Fault, "lifetime"), probes: &probes}, hurried)
+	control, err := t.run(ctx, &Fault{Name: filepath.Join(r.Fault, "lifetime"), probes: &probes}, pace.Hurried)
 	if err != nil {
 		return err
 	}
@@ -236,7 +238,7 @@ func (t *trial) probe(ctx context.Context, probes []facts.Probe) error {
 	}
 	t.await(ctx, t.tester.File.Within, func() bool { return t.missing() == 0 })
 	m := t.tester.model
-	dwell, ahead := dwellOf(m), time.Duration(0)
+	dwell, ahead := pace.DwellOf(m), time.Duration(0)
 	for _, p := range probes {
 		a, age, ok := m.Sample(t.snapshot(), p)
 		if !ok {
@@ -261,4 +263,38 @@ func (t *trial) probe(ctx context.Context, probes []facts.Probe) error {
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// keepForSpoiling takes one email of each kind from those that are due, if another of that kind is left. It is never
+// opened as it is: a one-time link would then fail anyway, and a check of the customer's state would succeed anyway.
+func (o *opener) keepForSpoiling(m *facts.Model, due [][]ledger.Attempt) (rest [][]ledger.Attempt) {
+	for i, copies := range due {
+		a := copies[0]
+		sameKind := func(b ledger.Attempt) bool { return m.OneKind(a.Subject, b.Subject) }
+		hasTwin := slices.ContainsFunc(due[i+1:], func(other []ledger.Attempt) bool { return sameKind(other[0]) })
+		if hasTwin && !slices.ContainsFunc(o.kept, sameKind) {
+			o.kept = append(o.kept, a)
+		}
+		if !slices.ContainsFunc(o.kept, func(b ledger.Attempt) bool { return a.ID == b.ID }) {
+			rest = append(rest, copies)
+		}
+	}
+	return rest
+}
+
+// openSpoiled shows whether open can fail. It comes last in its run, so a lock-out after a wrong code harms nothing.
+func (t *trial) openSpoiled(ctx context.Context, m *facts.Model, r *facts.Record) (tries []record.Open, err error) {
+	for _, a := range t.opener.kept {
+		wrong := t.opener.inbox.Spoil(a.ID)
+		if len(wrong) == 0 || !m.IsUsable(a.Subject) {
+			continue
+		}
+		t.tester.Progress("checks that open fails with a wrong link or code")
+		o, err := t.openCopy(ctx, a, t.customerOf(r, a), wrong)
+		if err != nil {
+			return nil, cmp.Or(context.Cause(ctx), ofHarness(err))
+		}
+		tries = append(tries, o)
+	}
+	return tries, nil
 }

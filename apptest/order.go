@@ -14,6 +14,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
@@ -84,7 +85,7 @@ func (t *trial) orderWhile(ctx context.Context, fault <-chan error) error {
 			close(t.recovery.repaired)
 			if failed != nil || t.run.skipped != nil {
 				cut(errCutOff)
-			} else if t.how != learning {
+			} else if t.how != pace.Learning {
 				go func() {
 					if sleep.For(ordering, limit) && sleep.For(ordering, t.untilHangsShow()) {
 						cut(errCutOff)
@@ -172,13 +173,13 @@ func (t *trial) placeOrders(ctx context.Context) error {
 		done := make(chan record.Order, 1)
 		open.Go(func() { done <- t.placeOrder(ctx, n) })
 		var slow <-chan time.Time
-		if t.how != learning {
+		if t.how != pace.Learning {
 			slow = time.After(t.turn())
 		}
 		select {
 		case <-slow:
 		case o := <-done:
-			if o.Hung && t.how == learning && ctx.Err() == nil {
+			if o.Hung && t.how == pace.Learning && ctx.Err() == nil {
 				return fmt.Errorf("order %d had not ended after %s, without a fault: %s", n, t.tester.withinOrStart(), o.Failed)
 			}
 			if failed = o.Failed != ""; failed {
@@ -193,7 +194,7 @@ func (t *trial) placeOrders(ctx context.Context) error {
 }
 
 func (t *trial) placeOrder(ctx context.Context, n int) record.Order {
-	if t.how == learning {
+	if t.how == pace.Learning {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, t.tester.withinOrStart())
 		defer cancel()
@@ -231,7 +232,7 @@ func (t *trial) readExpect(ctx context.Context) error {
 	defer cancel()
 	out, err := t.LoggedOutput(limited, "expect", t.tester.File.Expect)
 	first := t.snapshot().Listed == nil
-	for err != nil && first && t.how != learning && sleep.For(limited, time.Second) { // the process that it asks may have been killed
+	for err != nil && first && t.how != pace.Learning && sleep.For(limited, time.Second) { // the process that it asks may have been killed
 		out, err = t.LoggedOutput(limited, "expect", t.tester.File.Expect)
 	}
 	switch {

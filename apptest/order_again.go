@@ -13,6 +13,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
@@ -193,7 +194,7 @@ func (t *trial) restartServers(ctx context.Context) (restarted bool, err error) 
 // retryFailed sends the orders again that a fault has made fail, as the sender of a webhook does. It follows
 // the fault, so that a retry cannot meet a step that is meant for another customer.
 func (t *trial) retryFailed(ctx context.Context) error {
-	if !yes(t.tester.File.Idempotent) || t.how == learning || t.run.skipped != nil || t.run.silence != nil {
+	if !yes(t.tester.File.Idempotent) || t.how == pace.Learning || t.run.skipped != nil || t.run.silence != nil {
 		return nil
 	}
 	failed := func() []string {

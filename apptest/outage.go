@@ -10,6 +10,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/fakes/script"
 	"mailproof/harness/evidence"
@@ -30,7 +31,7 @@ func (t *tester) tryRequiredOutage(ctx context.Context, f *Fault, first *facts.R
 	}
 	seen := t.model.Read(first)
 	missing := len(seen.Missing())+len(seen.MissedReminders()) > 0
-	skippedRetries := first.LongOutage.Rounds > noteRetries
+	skippedRetries := first.LongOutage.Rounds > pace.NoteRetries
 	if !missing && !skippedRetries {
 		return first, nil
 	}
@@ -38,7 +39,7 @@ func (t *tester) tryRequiredOutage(ctx context.Context, f *Fault, first *facts.R
 	strict := *t
 	strict.model = t.model.WithOutage(requiredOutage)
 	strict.gaveUpBefore = judge.GaveUpInOutage(t.model, first)
-	run := func() (*facts.Record, error) { return strict.runAroundClash(ctx, f, hurried) }
+	run := func() (*facts.Record, error) { return strict.runAroundClash(ctx, f, pace.Hurried) }
 	return t.runAgain(f, first, run, func(second *facts.Record) *facts.Record {
 		if judge.GaveUpInOutage(t.model, second) {
 			return second
@@ -49,7 +50,7 @@ func (t *tester) tryRequiredOutage(ctx context.Context, f *Fault, first *facts.R
 
 // runAroundClash runs [facts.LongOutage]. No other run gives libfaketime to order, so none has shown whether the two
 // work together. After a clash the run begins again, and customers order only while both clocks agree.
-func (t *tester) runAroundClash(ctx context.Context, f *Fault, how manner) (*facts.Record, error) {
+func (t *tester) runAroundClash(ctx context.Context, f *Fault, how pace.Manner) (*facts.Record, error) {
 	run := func(ctx context.Context) (*facts.Record, error) { return t.runInSupply(ctx, f, how) }
 	r, err := unlessClash(ctx, filepath.Join(t.Dir, f.folder()), run)
 	if !errors.Is(err, errClash) {
@@ -114,7 +115,7 @@ func (t *trial) orderNext(ctx context.Context) bool {
 	return false
 }
 
-// passOutage lets the time of the outage pass. [outagePace] decides how; this is what it sees and does.
+// passOutage lets the time of the outage pass. [pace.Outage] decides how; this is what it sees and does.
 func (t *trial) passOutage(ctx context.Context, o *record.Outage) error {
 	if !t.orderNext(ctx) {
 		return faults.Inapplicable("an order fails while the mail server is away, so no email has to outlast the outage")
@@ -129,30 +130,30 @@ func (t *trial) passOutage(ctx context.Context, o *record.Outage) error {
 	if !t.awaitAttempt(ctx, o, t.tester.withinOrStart()) {
 		return faults.Inapplicable("the application made no attempt while the mail server was away")
 	}
-	p, seen := newOutagePace(m, o.Length, m.FaultFreeRuns[0].NoTimers), outageView{attempted: true}
+	p, seen := pace.NewOutage(m, o.Length, m.FaultFreeRuns[0].NoTimers), pace.OutageView{Attempted: true}
 	for ctx.Err() == nil {
-		t.tester.Progress("the mail server is away, " + judge.About(o.Length-p.passed) + " left on the fake clock")
-		seen.queued = t.view().Retries
-		next := p.next(seen)
-		if next.pointless {
+		t.tester.Progress("the mail server is away, " + judge.About(o.Length-p.Passed) + " left on the fake clock")
+		seen.Queued = t.view().Retries
+		next := p.Next(seen)
+		if next.Pointless {
 			return faults.Inapplicable("its retries wait on a timer of the worker or the broker, which ignores the fake clock")
 		}
-		if next.end {
+		if next.End {
 			break
 		}
-		if next.ahead > 0 {
-			if err := t.step(next.ahead); err != nil {
+		if next.Ahead > 0 {
+			if err := t.step(next.Ahead); err != nil {
 				return err
 			}
 		}
 		previous := o.Last
-		seen.attempted = t.awaitAttempt(ctx, o, next.wait)
-		seen.gap = facts.Since(o.Last, previous)
+		seen.Attempted = t.awaitAttempt(ctx, o, next.Wait)
+		seen.Gap = facts.Since(o.Last, previous)
 	}
-	o.FollowsClock = p.proof.follows
+	o.FollowsClock = p.FollowsClock()
 	if t.orderNext(ctx) {
 		uncounted := *o // that attempt is no retry
-		t.awaitAttempt(ctx, &uncounted, p.dwell)
+		t.awaitAttempt(ctx, &uncounted, p.Dwell)
 	}
 	return nil
 }

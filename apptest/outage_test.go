@@ -5,11 +5,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 )
 
@@ -27,12 +25,4 @@ func TestOutageThatCannotBePreparedIsOnlyCleanedUp(t *testing.T) {
 		require.Equal(t, prepareErr, during(t.Context(), outage, func() error { return called("step", nil) }))
 		require.Equal(t, want, strings.Join(calls, " "))
 	}
-}
-
-func TestLargeClockStepsNeedAQueueWhoseRetriesAreAllOverdue(t *testing.T) {
-	overdue := facts.Retry{Delay: time.Second, Ahead: time.Minute}
-	require.True(t, allOverdue([]facts.Retry{overdue}, time.Hour))
-	require.False(t, allOverdue(nil, time.Hour), "no queue is seen")
-	require.False(t, allOverdue([]facts.Retry{overdue, {Delay: time.Hour, Ahead: 2 * time.Hour}}, time.Hour))
-	require.False(t, allOverdue([]facts.Retry{overdue, {}}, time.Hour), "a retry without a due time")
 }

@@ -11,6 +11,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
@@ -88,7 +89,7 @@ func (t *trial) awaitReady(ctx context.Context, orderFailed bool) {
 		gone := e.What == application.Killed || e.What == application.Terminated || strings.HasPrefix(e.What, application.Ended)
 		return gone && e.At > t.recovery.ready
 	})
-	if t.how == learning || t.recovery.notReady || !ended && !orderFailed {
+	if t.how == pace.Learning || t.recovery.notReady || !ended && !orderFailed {
 		return
 	}
 	limited, cancel := context.WithTimeout(ctx, t.tester.restartLimit())

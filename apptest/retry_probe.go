@@ -7,6 +7,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 )
 
@@ -97,7 +98,7 @@ func (t *tester) addRetryControl(ctx context.Context, r *facts.Record, folder st
 	t.Progress("checks whether a rejected email is retried without an outage")
 	f := rejectedOnce()
 	f.dir = filepath.Join(folder, f.Name)
-	run, err := t.run(ctx, &f, hurried)
+	run, err := t.run(ctx, &f, pace.Hurried)
 	if err != nil {
 		return err
 	}

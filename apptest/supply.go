@@ -9,6 +9,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/fakes/ledger"
 )
@@ -74,7 +75,7 @@ func (t *trial) tryNewcomer(ctx context.Context, m *facts.Model) (whyNot string)
 
 // runInSupply is [tester.run]. If the last customers of the run got nothing, a fault-free run with as many orders
 // shows whether the application has them. If it does not, the fault is run again without them.
-func (t *tester) runInSupply(ctx context.Context, f *Fault, how manner) (*facts.Record, error) {
+func (t *tester) runInSupply(ctx context.Context, f *Fault, how pace.Manner) (*facts.Record, error) {
 	first, err := t.run(ctx, f, how)
 	if err != nil {
 		return nil, err
@@ -87,7 +88,7 @@ func (t *tester) runInSupply(ctx context.Context, f *Fault, how manner) (*facts.
 	t.Progress(fmt.Sprintf("checks whether customer %d gets an email without a fault", n))
 	wider := *t
 	wider.File.Orders = n
-	control, err := wider.run(ctx, &Fault{Name: filepath.Join(cmp.Or(f.dir, f.Name), "customers"), countsCustomers: true}, hurried)
+	control, err := wider.run(ctx, &Fault{Name: filepath.Join(cmp.Or(f.dir, f.Name), "customers"), countsCustomers: true}, pace.Hurried)
 	if err != nil {
 		return nil, err
 	}

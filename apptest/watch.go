@@ -12,6 +12,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
+	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
@@ -21,12 +22,12 @@ import (
 const glance = 100 * time.Millisecond
 
 // settle returns when the emails have arrived and then nothing has happened for a while, or when
-// the time is up. [pace] decides that; this is what it sees and does.
+// the time is up. [pace.Pace] decides that; this is what it sees and does.
 func (t *trial) settle(ctx context.Context) error {
 	if err := t.readExpect(ctx); err != nil {
 		return err
 	}
-	p := newPace(t.tester.model, t.how, t.tester.learned.Clock, evidence.Now(), t.history())
+	p := pace.New(t.tester.model, t.how, t.tester.learned.Clock, evidence.Now(), t.history())
 	var (
 		seen    facts.View
 		totals  any
@@ -38,8 +39,8 @@ func (t *trial) settle(ctx context.Context) error {
 		if now := [2]any{t.SMTP.Totals(), t.Resend.Totals()}; totals != now || seen.Busy {
 			totals, seen = now, t.view()
 		}
-		if now := evidence.Now(); p.calm(seen, now) && time.Duration(now-asked) > time.Second {
-			if failed = t.ask(ctx, asked < max(seen.Active, p.began)); t.how == learning {
+		if now := evidence.Now(); p.Calm(seen, now) && time.Duration(now-asked) > time.Second {
+			if failed = t.ask(ctx, asked < max(seen.Active, p.Began)); t.how == pace.Learning {
 				if err := cmp.Or(failed, t.tester.unlessPlainer(t.System, t.how, t.fails())); err != nil {
 					return err
 				}
@@ -48,34 +49,34 @@ func (t *trial) settle(ctx context.Context) error {
 		}
 		now := evidence.Now()
 		seen.Asked = asked > seen.Active && failed == nil
-		if seen.Missing && p.calm(seen, now) && watched <= seen.Active {
+		if seen.Missing && p.Calm(seen, now) && watched <= seen.Active {
 			t.WatchActivity()
 			watched = now
 		}
-		t.tester.Progress(p.status(seen, now))
+		t.tester.Progress(p.Status(seen, now))
 		before := *p
-		next := p.next(seen, now)
+		next := p.Next(seen, now)
 		// Without a fault, emails are opened last, so that those which follow from it can be told apart.
-		if next != (move{}) || t.how != learning && seen.Asked && p.calm(seen, now) {
+		if next != (pace.Move{}) || t.how != pace.Learning && seen.Asked && p.Calm(seen, now) {
 			if opened, err := t.openNew(ctx); err != nil {
 				return err
 			} else if opened { // the application gets as long to act on that as on a step
-				before.stepped = evidence.Now()
+				before.Stepped = evidence.Now()
 				*p = before
 				continue
 			}
 		}
 		switch {
-		case next.end:
+		case next.End:
 			return cmp.Or(failed, t.readExpectAfterSteps(ctx))
-		case next.ahead > 0:
-			if next.sweep {
+		case next.Ahead > 0:
+			if next.Sweep {
 				t.update(func(r *facts.Record) { r.Swept = cmp.Or(r.Swept, now) })
 			}
-			if err := t.step(next.ahead); err != nil {
+			if err := t.step(next.Ahead); err != nil {
 				return err
 			}
-			if seen.Missing && p.awaitsScheduler {
+			if seen.Missing && p.AwaitsScheduler {
 				t.WatchActivity() // to see who sleeps through this step
 			}
 		}
@@ -101,20 +102,20 @@ func (t *trial) schedulerSlept(r *facts.Record) bool {
 }
 
 // history is what the run has been through.
-func (t *trial) history() history {
+func (t *trial) history() pace.History {
 	killed := slices.ContainsFunc(t.Events(), func(e application.Event) bool {
 		return e.What == application.Killed && !slices.Contains(t.tester.File.Services, e.Process)
 	})
 	terminated := slices.ContainsFunc(t.Events(), func(e application.Event) bool { return e.What == application.Terminated })
-	return history{
-		start: t.tester.withinOrStart(), stand: t.tester.stand, killed: killed, terminated: terminated,
-		outage: t.record.LongOutage, behindDead: t.record.Dead != nil && t.record.Dead.Good != "",
+	return pace.History{
+		Start: t.tester.withinOrStart(), Stand: t.tester.stand, Killed: killed, Terminated: terminated,
+		Outage: t.record.LongOutage, BehindDead: t.record.Dead != nil && t.record.Dead.Good != "",
 	}
 }
 
 // readExpectAfterSteps also learns of an order that was stored late.
 func (t *trial) readExpectAfterSteps(ctx context.Context) error {
-	if t.how == learning {
+	if t.how == pace.Learning {
 		return nil
 	}
 	return t.readExpect(ctx)
@@ -212,7 +213,7 @@ func (t *trial) fails() error {
 func (t *trial) view() facts.View {
 	r := t.snapshot()
 	r.Excused, r.Silence = t.run.excused, t.run.silence
-	if t.how == learning {
+	if t.how == pace.Learning {
 		return t.tester.model.LearningView(r, t.tester.learned.Runs)
 	}
 	return t.tester.model.View(r)

@@ -1,4 +1,6 @@
-package apptest
+// Package inbox reads emails as a customer does: it chooses the link to follow and the code to enter, and makes wrong
+// ones of the same form.
+package inbox
 
 import (
 	"regexp"
@@ -14,8 +16,8 @@ import (
 // longestValue limits the bytes of $LINK and $CODE.
 const longestValue = 8 << 10
 
-// inbox chooses $LINK and $CODE among the links and codes of an email. The zero value is empty.
-type inbox struct {
+// Inbox chooses $LINK and $CODE among the links and codes of an email. The zero value is empty.
+type Inbox struct {
 	mails      map[int64]candidates
 	recipients map[string]bool
 	holders    map[string]map[string]bool // the recipients of each value
@@ -26,9 +28,16 @@ type candidates struct{ links, codes []string }
 
 var origin = regexp.MustCompile(`^\w+://[^/?#]*`)
 
-func (b *inbox) add(a ledger.Attempt, raw []byte) {
+// Has reports whether the email of an attempt was added.
+func (b *Inbox) Has(id int64) bool {
+	_, added := b.mails[id]
+	return added
+}
+
+// Add reads the email of an attempt.
+func (b *Inbox) Add(a ledger.Attempt, raw []byte) {
 	if b.mails == nil {
-		*b = inbox{map[int64]candidates{}, map[string]bool{}, map[string]map[string]bool{}}
+		*b = Inbox{map[int64]candidates{}, map[string]bool{}, map[string]map[string]bool{}}
 	}
 	m := decode.Email(raw)
 	codes, _ := m.Codes()
@@ -46,14 +55,14 @@ func (b *inbox) add(a ledger.Attempt, raw []byte) {
 	}
 }
 
-// choose prefers a link with the customer's own token, and then any value that most customers do not get.
-func (b *inbox) choose(id int64) (link, code string) {
+// Choose prefers a link with the customer's own token, and then any value that most customers do not get.
+func (b *Inbox) Choose(id int64) (link, code string) {
 	hasOwnToken := func(link string) bool { return slices.ContainsFunc(content.Tokens(link), b.isOwn) }
 	return preferred(b.mails[id].links, hasOwnToken, b.isOwn), preferred(b.mails[id].codes, b.isOwn)
 }
 
 // isOwn reports whether most recipients do not get a value.
-func (b *inbox) isOwn(value string) bool { return 2*len(b.holders[value]) <= max(2, len(b.recipients)) }
+func (b *Inbox) isOwn(value string) bool { return 2*len(b.holders[value]) <= max(2, len(b.recipients)) }
 
 // preferred is the first value that passes the earliest test, or else the first of all.
 func preferred(values []string, tests ...func(string) bool) string {

@@ -1,4 +1,4 @@
-package apptest
+package pace
 
 import (
 	"testing"
@@ -12,12 +12,15 @@ import (
 	"mailproof/fakes/ledger"
 )
 
+// glance is the time between two decisions.
+const glance = 100 * time.Millisecond
+
 // paced runs a pace against an application whose missing emails come one after the other, each due
 // after the one before: on the clock that is moved, or else on a timer in memory.
 type paced struct {
 	settings record.Settings
-	how      manner
-	history  history
+	how      Manner
+	history  History
 	noClock  bool
 	view     facts.View
 	missing  int
@@ -34,7 +37,7 @@ func (c paced) run() (took, ahead time.Duration, missing int) {
 		c.settings.Within = time.Minute
 	}
 	const began = int64(time.Hour)
-	p, v := newPace(&facts.Model{Settings: c.settings, Transport: "smtp"}, c.how, !c.noClock, began, c.history), c.view
+	p, v := New(&facts.Model{Settings: c.settings, Transport: "smtp"}, c.how, !c.noClock, began, c.history), c.view
 	v.Ended, v.Asked, v.Follows = began, true, true
 	var last time.Duration
 	for ; ; took += glance {
@@ -47,11 +50,11 @@ func (c paced) run() (took, ahead time.Duration, missing int) {
 			c.missing, last, v.Active, v.Progress = c.missing-1, own, now, now
 		}
 		v.Missing = c.missing > 0
-		switch next := p.next(v, now); {
-		case next.end:
+		switch next := p.Next(v, now); {
+		case next.End:
 			return took, v.Ahead, c.missing
-		case next.ahead > 0:
-			v.Ahead = next.ahead
+		case next.Ahead > 0:
+			v.Ahead = next.Ahead
 		}
 	}
 }
@@ -59,10 +62,10 @@ func (c paced) run() (took, ahead time.Duration, missing int) {
 func TestAfterAKillNoStepMakesARecoveredJobLookLate(t *testing.T) {
 	const recovery = 70 * time.Second
 	for _, within := range []time.Duration{2 * time.Minute, 10 * time.Minute} {
-		p := newPace(&facts.Model{Settings: record.Settings{Within: within, WithinWritten: true}, Transport: "smtp"}, hurried, true, 0, history{killed: true})
+		p := New(&facts.Model{Settings: record.Settings{Within: within, WithinWritten: true}, Transport: "smtp"}, Hurried, true, 0, History{Killed: true})
 		v := facts.View{Missing: true, Asked: true, Follows: true}
 		for now := time.Duration(0); now < recovery; now += glance {
-			v.Ahead = max(v.Ahead, p.next(v, now.Nanoseconds()).ahead)
+			v.Ahead = max(v.Ahead, p.Next(v, now.Nanoseconds()).Ahead)
 		}
 		require.LessOrEqual(t, v.Ahead+recovery, within)
 		require.Equal(t, within > 2*time.Minute, v.Ahead > 0, "a long lease still ends early")
@@ -90,7 +93,7 @@ func TestWhenARunEnds(t *testing.T) {
 		"also with a long within":                     {paced{settings: written(time.Hour), missing: 1, due: 5 * time.Minute}, 8 * s, 13 * s, 0},
 		"a short within passes in real time":          {paced{settings: written(30 * s), missing: 1, due: 20 * s}, 22 * s, 24 * s, 0},
 		"and then the clock shows what is only late":  {paced{settings: written(30 * s), missing: 1, due: 5 * time.Minute}, 30 * s, 40 * s, 0},
-		"a second run does not move the clock early":  {paced{how: patient, missing: 1, due: 5 * time.Minute}, 60 * s, 70 * s, 0},
+		"a second run does not move the clock early":  {paced{how: Patient, missing: 1, due: 5 * time.Minute}, 60 * s, 70 * s, 0},
 		"a timer in memory gets all of within":        {paced{missing: 1, due: 55 * s, inMemory: true}, 55 * s, 60 * s, 0},
 		"a slow application that gets on is awaited":  {paced{noClock: true, missing: 20, due: 10 * s}, 200 * s, 203 * s, 0},
 		"without a clock, within is the end":          {paced{noClock: true, missing: 1, due: 5 * time.Minute}, 60 * s, 61 * s, 1},
@@ -126,7 +129,7 @@ func TestASchedulerThatWakesOnceAMinuteSeesTheLastStep(t *testing.T) {
 }
 
 func TestASchedulerMayRepeatAJobThatIsPendingAfterAKillOrSIGTERM(t *testing.T) {
-	for _, h := range []history{{killed: true}, {terminated: true}} {
+	for _, h := range []History{{Killed: true}, {Terminated: true}} {
 		after := func(pending int) time.Duration {
 			took, _, _ := paced{history: h, view: facts.View{Pending: pending}}.run()
 			return took
@@ -139,7 +142,7 @@ func TestASchedulerMayRepeatAJobThatIsPendingAfterAKillOrSIGTERM(t *testing.T) {
 
 func TestStartTimeoutCountsOnlyUntilTheSenderShowsItself(t *testing.T) {
 	m := facts.ModelOf(record.Learned{Settings: record.Settings{Within: time.Minute}})
-	p := newPace(m, hurried, false, 0, history{start: 3 * time.Minute})
+	p := New(m, Hurried, false, 0, History{Start: 3 * time.Minute})
 	killed := []application.Event{{At: 2, Process: "worker", What: application.Killed}}
 	deadline := func(attempt int64) time.Duration {
 		r := &facts.Record{Rows: []ledger.Attempt{{From: attempt, To: attempt}}, Events: killed, Closed: 4}
@@ -152,12 +155,12 @@ func TestStartTimeoutCountsOnlyUntilTheSenderShowsItself(t *testing.T) {
 func TestAQueuedRetryIsAwaitedIfItIsDueSoon(t *testing.T) {
 	for delay, arrives := range map[time.Duration]bool{3 * time.Minute: true, 5 * time.Minute: false} {
 		retry := facts.Retry{Delay: delay, Deadline: int64(time.Hour + delay + time.Second), Held: true, Ahead: delay}
-		p, v := newPace(&facts.Model{Settings: record.Settings{Within: time.Minute}, Transport: "smtp"}, hurried, true, 0, history{}), facts.View{
+		p, v := New(&facts.Model{Settings: record.Settings{Within: time.Minute}, Transport: "smtp"}, Hurried, true, 0, History{}), facts.View{
 			Ended: int64(time.Hour), Missing: true, Asked: true, Follows: true, Retries: []facts.Retry{retry},
 		}
 		now := v.Ended
-		for next := (move{}); !next.end; next, now = p.next(v, now), now+int64(glance) {
-			v.Ahead = max(v.Ahead, next.ahead)
+		for next := (Move{}); !next.End; next, now = p.Next(v, now), now+int64(glance) {
+			v.Ahead = max(v.Ahead, next.Ahead)
 		}
 		require.Equal(t, arrives, facts.Since(now, v.Ended) > delay)
 		require.Equal(t, delay+time.Second, v.Ahead, "the clock makes the retry due, and ends no longer lease")
@@ -166,10 +169,10 @@ func TestAQueuedRetryIsAwaitedIfItIsDueSoon(t *testing.T) {
 
 func TestTheClockOfARepeatStandsUntilTheDuplicateWasDue(t *testing.T) {
 	for _, missing := range []bool{true, false} {
-		p := newPace(&facts.Model{Settings: record.Settings{Within: time.Minute}, Transport: "smtp"}, patient, true, 0, history{stand: 2 * time.Minute})
+		p := New(&facts.Model{Settings: record.Settings{Within: time.Minute}, Transport: "smtp"}, Patient, true, 0, History{Stand: 2 * time.Minute})
 		v := facts.View{Missing: missing, Asked: true, Follows: true}
-		require.Zero(t, p.next(v, int64(p.stand-time.Second)))
-		require.Positive(t, p.next(v, int64(p.stand)).ahead)
+		require.Zero(t, p.Next(v, int64(p.Stand-time.Second)))
+		require.Positive(t, p.Next(v, int64(p.Stand)).Ahead)
 	}
 }
 
@@ -180,12 +183,12 @@ func TestTheWaitAfterAnOutageOrDeadAddresses(t *testing.T) {
 		paced
 		want time.Duration
 	}{
-		"a note gets a short wait":      {paced{history: history{outage: &record.Outage{}}}, 15 * s},
-		"a verdict gets all of within":  {paced{settings: required, history: history{outage: &record.Outage{FollowsClock: true, MaxDelay: 9 * s}}}, 60 * s},
-		"a timer in memory gets longer": {paced{settings: required, history: history{outage: &record.Outage{MaxDelay: 9 * s}}}, 90 * s},
-		"but not without limit":         {paced{settings: required, history: history{outage: &record.Outage{MaxDelay: time.Hour}}}, shortRetry},
+		"a note gets a short wait":      {paced{history: History{Outage: &record.Outage{}}}, 15 * s},
+		"a verdict gets all of within":  {paced{settings: required, history: History{Outage: &record.Outage{FollowsClock: true, MaxDelay: 9 * s}}}, 60 * s},
+		"a timer in memory gets longer": {paced{settings: required, history: History{Outage: &record.Outage{MaxDelay: 9 * s}}}, 90 * s},
+		"but not without limit":         {paced{settings: required, history: History{Outage: &record.Outage{MaxDelay: time.Hour}}}, shortRetry},
 		"behind dead addresses the clock need not wait for a written within": {
-			paced{settings: record.Settings{Within: time.Minute, WithinWritten: true}, history: history{behindDead: true}, due: 30 * time.Minute}, 15 * s,
+			paced{settings: record.Settings{Within: time.Minute, WithinWritten: true}, history: History{BehindDead: true}, due: 30 * time.Minute}, 15 * s,
 		},
 	} {
 		c.missing = 1

@@ -1,4 +1,4 @@
-package apptest
+package pace
 
 import (
 	"testing"
@@ -12,7 +12,7 @@ func TestHowManyDeadAddressesComeBeforeTheGoodOne(t *testing.T) {
 	for name, c := range map[string]struct {
 		maxOrders, batch int
 		orderTakes       time.Duration
-		fails            deadMove
+		fails            DeadMove
 		dead, good       int
 		untried          string
 	}{
@@ -22,28 +22,28 @@ func TestHowManyDeadAddressesComeBeforeTheGoodOne(t *testing.T) {
 		"a huge batch":                 {maxOrders: plenty, batch: 5000, dead: 250, good: 271},
 		"the last customer is good":    {maxOrders: 30, dead: 9, good: 30},
 		"slow orders":                  {maxOrders: plenty, orderTakes: 10 * time.Second, dead: 6, good: 27},
-		"orders of dead ones may fail": {maxOrders: plenty, fails: orderDead, dead: 25, good: 46},
+		"orders of dead ones may fail": {maxOrders: plenty, fails: OrderDead, dead: 25, good: 46},
 		"too few customers":            {maxOrders: 22, untried: "further customers"},
-		"other emails are missing":     {maxOrders: plenty, fails: awaitOthers, untried: "were missing"},
-		"the good order fails":         {maxOrders: plenty, fails: orderGood, dead: 25, good: 46, untried: "after them failed"},
+		"other emails are missing":     {maxOrders: plenty, fails: AwaitOthers, untried: "were missing"},
+		"the good order fails":         {maxOrders: plenty, fails: OrderGood, dead: 25, good: 46, untried: "after them failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newDeadPace(orders, c.maxOrders, c.batch)
+			p := NewDead(orders, c.maxOrders, c.batch)
 			var dead, good int
-			for m := p.next(true, 0); m != endDead; m = p.next(m != c.fails, time.Duration(dead)*c.orderTakes) {
-				if m == orderDead {
+			for m := p.Next(true, 0); m != EndDead; m = p.Next(m != c.fails, time.Duration(dead)*c.orderTakes) {
+				if m == OrderDead {
 					dead++
-					require.Equal(t, orders+dead, p.customer)
+					require.Equal(t, orders+dead, p.Customer)
 				}
-				if m == orderGood {
-					good = p.customer
+				if m == OrderGood {
+					good = p.Customer
 				}
 			}
 			require.Equal(t, c.dead, dead)
-			require.Equal(t, c.dead, p.result.Count)
+			require.Equal(t, c.dead, p.Result.Count)
 			require.Equal(t, c.good, good)
-			require.Contains(t, p.result.Untried, c.untried)
-			require.Equal(t, c.untried == "", p.result.Untried == "")
+			require.Contains(t, p.Result.Untried, c.untried)
+			require.Equal(t, c.untried == "", p.Result.Untried == "")
 		})
 	}
 }

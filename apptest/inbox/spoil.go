@@ -1,9 +1,8 @@
-package apptest
+package inbox
 
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/base64"
 	"regexp"
 	"slices"
@@ -11,46 +10,10 @@ import (
 
 	"mailproof/apptest/content"
 	"mailproof/apptest/facts"
-	"mailproof/apptest/record"
-	"mailproof/fakes/ledger"
 )
 
-// keepForSpoiling takes one email of each kind from those that are due, if another of that kind is left. It is never
-// opened as it is: a one-time link would then fail anyway, and a check of the customer's state would succeed anyway.
-func (o *opener) keepForSpoiling(m *facts.Model, due [][]ledger.Attempt) (rest [][]ledger.Attempt) {
-	for i, copies := range due {
-		a := copies[0]
-		sameKind := func(b ledger.Attempt) bool { return m.OneKind(a.Subject, b.Subject) }
-		hasTwin := slices.ContainsFunc(due[i+1:], func(other []ledger.Attempt) bool { return sameKind(other[0]) })
-		if hasTwin && !slices.ContainsFunc(o.kept, sameKind) {
-			o.kept = append(o.kept, a)
-		}
-		if !slices.ContainsFunc(o.kept, func(b ledger.Attempt) bool { return a.ID == b.ID }) {
-			rest = append(rest, copies)
-		}
-	}
-	return rest
-}
-
-// openSpoiled shows whether open can fail. It comes last in its run, so a lock-out after a wrong code harms nothing.
-func (t *trial) openSpoiled(ctx context.Context, m *facts.Model, r *facts.Record) (tries []record.Open, err error) {
-	for _, a := range t.opener.kept {
-		wrong := t.opener.inbox.spoil(a.ID)
-		if len(wrong) == 0 || !m.IsUsable(a.Subject) {
-			continue
-		}
-		t.tester.Progress("checks that open fails with a wrong link or code")
-		o, err := t.openCopy(ctx, a, t.customerOf(r, a), wrong)
-		if err != nil {
-			return nil, cmp.Or(context.Cause(ctx), ofHarness(err))
-		}
-		tries = append(tries, o)
-	}
-	return tries, nil
-}
-
-// spoiled maps the secrets of an email to wrong values of the same form. The zero value changes nothing.
-type spoiled map[string]string
+// Spoiled maps the secrets of an email to wrong values of the same form. The zero value changes nothing.
+type Spoiled map[string]string
 
 var (
 	linkWord    = regexp.MustCompile(`%[[:xdigit:]]{2}|[\w-]+`)
@@ -65,9 +28,9 @@ func linkWords(link string) []string {
 	return slices.DeleteFunc(words, func(w string) bool { return w[0] == '%' })
 }
 
-// spoil changes the codes of an email, and in each link the customer's own tokens, or else the longest word that is
+// Spoil changes the codes of an email, and in each link the customer's own tokens, or else the longest word that is
 // the customer's own. The route stays valid: a wrong one would fail where a wrong token may not.
-func (b *inbox) spoil(id int64) spoiled {
+func (b *Inbox) Spoil(id int64) Spoiled {
 	secrets := slices.Clone(b.mails[id].codes)
 	for _, link := range b.mails[id].links {
 		own := facts.Filter(linkWords(link), b.isOwn)
@@ -82,7 +45,7 @@ func (b *inbox) spoil(id int64) spoiled {
 			secrets = append(secrets, slices.MaxFunc(own, func(a, b string) int { return len(a) - len(b) }))
 		}
 	}
-	wrong := spoiled{}
+	wrong := Spoiled{}
 	for _, secret := range secrets {
 		if wrong[secret] = changeOne(secret); len(secret) < minSecret || b.holders[wrong[secret]] != nil {
 			wrong[secret] = secret + "0971"
@@ -104,15 +67,17 @@ func changeOne(value string) string {
 	return value + "0"
 }
 
-func (s spoiled) link(link string) string {
+// Link returns a link with wrong secrets.
+func (s Spoiled) Link(link string) string {
 	host := origin.FindString(link)
 	return host + linkWord.ReplaceAllStringFunc(link[len(host):], func(w string) string { return cmp.Or(s[w], w) })
 }
 
-func (s spoiled) code(code string) string { return cmp.Or(s[code], code) }
+// Code returns the wrong code.
+func (s Spoiled) Code(code string) string { return cmp.Or(s[code], code) }
 
-// email also finds a secret in base64, and across the line breaks of quoted-printable.
-func (s spoiled) email(raw []byte) []byte {
+// Email returns an email with wrong secrets. It also finds one in base64, and across the line breaks of quoted-printable.
+func (s Spoiled) Email(raw []byte) []byte {
 	for secret, wrong := range s {
 		if len(secret) < minSecret {
 			continue

@@ -1,4 +1,4 @@
-package apptest
+package pace
 
 import (
 	"slices"
@@ -7,7 +7,7 @@ import (
 	"mailproof/apptest/facts"
 )
 
-// outagePace decides how the clock passes through a long outage, once the first attempt has failed.
+// Outage decides how the clock passes through a long outage, once the first attempt has failed.
 //
 // An application gives up after some number of attempts, so the outage must bring as many retries as real time would.
 // One step over four hours would bring a single one. So the clock moves in small steps, and after each the pace waits
@@ -17,16 +17,16 @@ import (
 // A retry after a step proves nothing by itself: a timer in memory may have ended just then. So the clock stands
 // twice, at the beginning and after a sixteenth of the outage. If no retry comes while it stands, and the later ones
 // come sooner than that one did, the retries follow the clock. A cron job has no timers, and needs no such proof.
-type outagePace struct {
+type Outage struct {
 	length time.Duration
 	delay  time.Duration // by which the clock was ahead when the outage began
-	dwell  time.Duration // the wait for a retry after a step
+	Dwell  time.Duration // the wait for a retry after a step
 	growth float64       // of the step
 	// forNote is true if no verdict depends on the outage, so that it may be less thorough.
 	forNote bool
 
 	state       outageState
-	passed      time.Duration   // of the outage
+	Passed      time.Duration   // of the outage
 	step        time.Duration   // the next one
 	retriesLeft int             // before the step grows although it brings retries
 	stands      []time.Duration // the times of the outage from which the clock still has to stand once
@@ -49,18 +49,19 @@ const (
 	// overdueGrowth multiplies a step that can pass over no queued retry.
 	overdueGrowth = 4
 	// The retries that are followed one by one, and the growth of the step. A verdict is worth more time than a note.
-	noteRetries, verdictRetries = 8, 50
+	NoteRetries, verdictRetries = 8, 50
 	noteGrowth, verdictGrowth   = 2, 1.5
 	minVerdictDwell             = 3 * time.Second
 )
 
-func newOutagePace(m *facts.Model, length time.Duration, noTimers bool) *outagePace {
-	p := &outagePace{
-		length: length, delay: m.Delay, dwell: dwellOf(m), forNote: m.Outage == 0,
-		growth: noteGrowth, retriesLeft: noteRetries, step: firstOutageStep,
+// NewOutage is for an outage of this length. noTimers is true for an application that only has cron jobs.
+func NewOutage(m *facts.Model, length time.Duration, noTimers bool) *Outage {
+	p := &Outage{
+		length: length, delay: m.Delay, Dwell: DwellOf(m), forNote: m.Outage == 0,
+		growth: noteGrowth, retriesLeft: NoteRetries, step: firstOutageStep,
 	}
 	if !p.forNote {
-		p.dwell = max(p.dwell, minVerdictDwell)
+		p.Dwell = max(p.Dwell, minVerdictDwell)
 		p.growth, p.retriesLeft = verdictGrowth, verdictRetries
 	}
 	if !noTimers {
@@ -69,59 +70,63 @@ func newOutagePace(m *facts.Model, length time.Duration, noTimers bool) *outageP
 	return p
 }
 
-// outageView is what the last move has shown.
-type outageView struct {
-	attempted bool
-	gap       time.Duration // of real time between that attempt and the one before
-	queued    []facts.Retry
+// OutageView is what the last move has shown.
+type OutageView struct {
+	Attempted bool
+	Gap       time.Duration // of real time between that attempt and the one before
+	Queued    []facts.Retry
 }
 
-// outageMove is to set the clock, and to wait for an attempt, unless it ends the outage.
-type outageMove struct {
-	ahead time.Duration // 0 leaves the clock alone
-	wait  time.Duration
-	end   bool
-	// pointless ends it early: the retries wait on a timer that no step shortens.
-	pointless bool
+// OutageMove is to set the clock, and to wait for an attempt, unless it ends the outage.
+type OutageMove struct {
+	Ahead time.Duration // 0 leaves the clock alone
+	Wait  time.Duration
+	End   bool
+	// Pointless ends it early: the retries wait on a timer that no step shortens.
+	Pointless bool
 }
 
-func (p *outagePace) next(v outageView) outageMove {
+// FollowsClock reports whether the steps have been shown to bring the retries forward.
+func (p *Outage) FollowsClock() bool { return p.proof.follows }
+
+// Next returns the move that follows what the last one has shown.
+func (p *Outage) Next(v OutageView) OutageMove {
 	switch p.state {
 	case outageBegun:
 	case clockStanding:
-		if !v.attempted {
-			p.proof.silence = standDwells * p.dwell
+		if !v.Attempted {
+			p.proof.silence = standDwells * p.Dwell
 		}
 	case clockStepped:
 		p.adaptStep(v)
 	}
-	mustStand := p.state != clockStanding && len(p.stands) > 0 && p.passed >= p.stands[0]
+	mustStand := p.state != clockStanding && len(p.stands) > 0 && p.Passed >= p.stands[0]
 	switch {
-	case p.passed >= p.length:
-		return outageMove{end: true}
-	case mustStand && v.attempted:
+	case p.Passed >= p.length:
+		return OutageMove{End: true}
+	case mustStand && v.Attempted:
 		p.state, p.stands = clockStanding, p.stands[1:]
-		return outageMove{wait: standDwells * p.dwell}
-	case slices.ContainsFunc(v.queued, func(r facts.Retry) bool { return r.Held || r.InBroker }):
-		return outageMove{end: true, pointless: true}
+		return OutageMove{Wait: standDwells * p.Dwell}
+	case slices.ContainsFunc(v.Queued, func(r facts.Retry) bool { return r.Held || r.InBroker }):
+		return OutageMove{End: true, Pointless: true}
 	}
-	p.state, p.passed = clockStepped, min(p.length, p.passed+p.step)
-	return outageMove{ahead: p.delay + p.passed, wait: p.dwell}
+	p.state, p.Passed = clockStepped, min(p.length, p.Passed+p.step)
+	return OutageMove{Ahead: p.delay + p.Passed, Wait: p.Dwell}
 }
 
 // adaptStep chooses the next step by what the last one has brought.
-func (p *outagePace) adaptStep(v outageView) {
-	if !v.attempted || p.retriesLeft <= 0 {
+func (p *Outage) adaptStep(v OutageView) {
+	if !v.Attempted || p.retriesLeft <= 0 {
 		p.step = time.Duration(p.growth * float64(p.step))
 	}
 	switch {
-	case !v.attempted && p.forNote && allOverdue(v.queued, p.delay+p.passed):
+	case !v.Attempted && p.forNote && allOverdue(v.Queued, p.delay+p.Passed):
 		p.step *= overdueGrowth
-	case !v.attempted:
+	case !v.Attempted:
 	case p.proof.silence > 0:
-		p.proof.afterStand(v.gap)
+		p.proof.afterStand(v.Gap)
 	default:
-		p.proof.afterStep(v.gap)
+		p.proof.afterStep(v.Gap)
 		p.retriesLeft--
 	}
 }

@@ -1,4 +1,4 @@
-package apptest
+package pace
 
 import (
 	"testing"
@@ -9,6 +9,8 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
 )
+
+const defaultOutage = 4 * time.Hour
 
 // retrier is an application whose first attempt has just failed.
 type retrier struct {
@@ -29,28 +31,28 @@ type passage struct {
 
 func (a retrier) passOutage() passage {
 	const reaction = 100 * time.Millisecond
-	p := newOutagePace(&facts.Model{Settings: record.Settings{Outage: a.outage}}, defaultOutage, a.cron)
-	got, seen := passage{attempts: 1}, outageView{attempted: true, queued: a.queued}
+	p := NewOutage(&facts.Model{Settings: record.Settings{Outage: a.outage}}, defaultOutage, a.cron)
+	got, seen := passage{attempts: 1}, OutageView{Attempted: true, Queued: a.queued}
 	var gap, skipped time.Duration // since the last attempt: in real time, and by steps
 	for {
-		m := p.next(seen)
+		m := p.Next(seen)
 		switch {
-		case m.end:
-			got.follows, got.pointless = p.proof.follows, m.pointless
+		case m.End:
+			got.follows, got.pointless = p.FollowsClock(), m.Pointless
 			return got
-		case m.ahead == 0:
+		case m.Ahead == 0:
 			got.stands++
 		default:
 			if !a.sleeps {
-				skipped += m.ahead - got.ahead
+				skipped += m.Ahead - got.ahead
 			}
 			got.steps++
-			got.ahead = m.ahead
+			got.ahead = m.Ahead
 		}
 		due := max(reaction, a.delay-gap-skipped)
-		gap += min(due, m.wait)
-		seen.attempted, seen.gap = due <= m.wait && got.attempts != a.maxAttempts, gap
-		if seen.attempted {
+		gap += min(due, m.Wait)
+		seen.Attempted, seen.Gap = due <= m.Wait && got.attempts != a.maxAttempts, gap
+		if seen.Attempted {
 			got.attempts++
 			gap, skipped = 0, 0
 		}
@@ -90,4 +92,12 @@ func TestTheClockIsNotMovedForARetryOnATimer(t *testing.T) {
 		require.True(t, got.pointless)
 		require.Zero(t, got.steps)
 	}
+}
+
+func TestLargeClockStepsNeedAQueueWhoseRetriesAreAllOverdue(t *testing.T) {
+	overdue := facts.Retry{Delay: time.Second, Ahead: time.Minute}
+	require.True(t, allOverdue([]facts.Retry{overdue}, time.Hour))
+	require.False(t, allOverdue(nil, time.Hour), "no queue is seen")
+	require.False(t, allOverdue([]facts.Retry{overdue, {Delay: time.Hour, Ahead: 2 * time.Hour}}, time.Hour))
+	require.False(t, allOverdue([]facts.Retry{overdue, {}}, time.Hour), "a retry without a due time")
 }
