@@ -20,6 +20,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/learn"
 	"mailproof/apptest/record"
 	"mailproof/apptest/result"
 	"mailproof/harness/infra/guardian"
@@ -243,7 +244,7 @@ func TestLongExpectThatPrintsNothingIsAnError(t *testing.T) {
 	file := fileOf(t, "forgetful")
 	file.Expect = "true"
 	_, err := Run(t.Context(), config(t, file, "killed-before-storing"))
-	require.ErrorIs(t, err, ErrNotTestable)
+	require.ErrorIs(t, err, learn.ErrNotTestable)
 	require.ErrorContains(t, err, "expect printed nothing")
 }
 
@@ -323,6 +324,6 @@ func TestAFailureOfTheMachineIsNotBlamedOnTheApplication(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(c.Dir, "no-fault-1.1"), nil, 0o600)) // so the folder cannot be put aside
 	res, err := Run(t.Context(), c)
 	require.ErrorIs(t, err, application.ErrHarness)
-	require.NotErrorIs(t, err, ErrNotTestable)
+	require.NotErrorIs(t, err, learn.ErrNotTestable)
 	require.Equal(t, verify.HarnessError, res.Verdict)
 }

@@ -9,6 +9,7 @@ import (
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
 	"mailproof/apptest/result"
+	"mailproof/apptest/trial"
 )
 
 // Check repeats the verdict of the test that was saved in dir. The error wraps [os.ErrNotExist]
@@ -33,7 +34,7 @@ func Check(dir string) (result.Application, error) {
 		}
 	}
 	place := func(r record.Record) int {
-		return slices.IndexFunc(Faults(), func(f Fault) bool { return f.Name == r.Fault })
+		return slices.IndexFunc(Faults(), func(f trial.Fault) bool { return f.Name == r.Fault })
 	}
 	slices.SortStableFunc(records, func(a, b record.Record) int { return cmp.Compare(place(a), place(b)) })
 	return judge.Conclude(l, records), nil

@@ -21,7 +21,17 @@
 //
 // # Packages
 //
-// This package plans the runs, places the orders and waits for the emails. To run an application, it uses:
+// This package decides which faults run, and when. Each package of this list imports only those after it:
+//
+//   - parallel runs trials side by side, each in a process with a network of its own.
+//   - experiment makes the trials that the verdict on one fault needs: repeats, fresh copies and controls.
+//   - learn makes the trials without a fault, and finds out what to expect.
+//   - trial runs the application once: it injects the fault, places the orders and waits for the emails.
+//   - pace decides when a trial moves the clock, and when it ends.
+//   - inbox chooses the link and the code of an email.
+//   - usage measures the CPU and the memory that the test uses.
+//
+// To run an application, a trial uses:
 //
 //   - application, which reads mailproof.yaml, and starts the fakes, the services and the processes.
 //   - snapshot, which lets each run begin from a copy of the prepared databases and files.

@@ -2,64 +2,34 @@ package apptest
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"mailproof/apptest/application"
-	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
-	"mailproof/apptest/record"
-	"mailproof/fakes/ledger"
-	"mailproof/harness/evidence"
+	"mailproof/apptest/trial"
 )
 
-// Fault is one way to break the system while it sends: one of [faults.All].
-type Fault struct {
-	Name, Text string
-	kind       faults.Kind      // zero for a run without a fault
-	schedule   *record.Schedule // nil for a fault of the table
-	probes     *[]facts.Probe   // of a run that measures how long emails work
-	// countsCustomers is true for a fault-free run that only shows whether the last customer gets an email.
-	countsCustomers bool
-	// fresh counts the earlier copies of the application that have stopped sending under this fault. settled is what they have shown.
-	fresh   int
-	settled faults.Settled
-	alone   int // $N of the only customer of a fault-free run, or 0
-	// onlyCompared is true if that customer's emails need not come: their kind may be one that only other orders cause.
-	onlyCompared bool
-	// dir replaces Name as the folder of a run for one of several services, moments or single orders, or of a control.
-	dir string
+// IsQuick reports whether a quick test has the fault wherever it can happen.
+func IsQuick(fault string) bool { return faults.Of(fault).Quick }
+
+// byPriority puts faults into the order in which they run.
+func byPriority(all []trial.Fault) []trial.Fault {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b trial.Fault) int {
+		return cmp.Compare(a.Traits().Priority, b.Traits().Priority)
+	})
 }
 
 // Faults lists all of them, in the order in which they are reported.
-func Faults() (all []Fault) {
+func Faults() (all []trial.Fault) {
 	for _, k := range faults.All() {
-		all = append(all, Fault{Name: k.Name, Text: k.Text, kind: k})
+		all = append(all, trial.FaultOf(k))
 	}
 	return all
 }
 
-func (f *Fault) traits() faults.Kind { return faults.Of(f.Name) }
-
-// folder is that of its run, below the folder of the test.
-func (f *Fault) folder() string {
-	folder := cmp.Or(f.dir, f.Name)
-	if f.fresh == 0 {
-		return folder
-	}
-	return filepath.Join(folder, fmt.Sprintf("fresh-%d", f.fresh))
-}
-
-// kills reports that the fault ends or pauses the process that sends.
-func (f *Fault) kills() bool {
-	return !f.watched() && slices.Contains([]evidence.Effect{evidence.Killed, evidence.Stopped, evidence.Paused}, f.kind.Effect)
-}
-
-func choose(only []string) ([]Fault, error) {
+func choose(only []string) ([]trial.Fault, error) {
 	all := Faults()
 	if len(only) == 0 {
 		return all, nil
@@ -73,137 +43,40 @@ func choose(only []string) ([]Fault, error) {
 			return nil, fmt.Errorf("fault %q is none of %s", name, strings.Join(known, ", "))
 		}
 	}
-	return slices.DeleteFunc(all, func(f Fault) bool { return !slices.Contains(only, f.Name) }), nil
+	return slices.DeleteFunc(all, func(f trial.Fault) bool { return !slices.Contains(only, f.Name) }), nil
 }
 
-// site is the run as faults reach it.
-func (t *trial) site() *faults.Application {
-	a := &faults.Application{
-		System: t.System, HTTP: mainChannel(t.tester.usual).HTTP(), Compose: t.tester.File.Compose != "", Seed: t.tester.Seed, Quiet: t.tester.File.Quiet,
-		Usual: addressed(t.tester.usual), Staff: t.tester.model.Staff(), SameCustomers: true, Missing: t.missing,
-		Customers: shoppers{t},
-	}
-	for _, r := range t.tester.learned.Runs {
-		seen := map[string]bool{}
-		for _, attempt := range r.Rows {
-			seen[application.Addressee(attempt)] = true
-		}
-		a.SameCustomers = a.SameCustomers && !slices.ContainsFunc(a.Usual, func(usual ledger.Attempt) bool { return !seen[usual.Recipient] })
-		a.Orders = len(r.Orders)
-		a.FailsToConnect = a.FailsToConnect || r.Unconnected > 0
-	}
-	a.OneOfSeveral = oneOfSeveral(t.tester.learned)
-	a.Senders = sendersOf(t.tester.learned)
-	a.Equal = t.tester.learned.Equal
-	t.lendOrders(a)
-	return a
+// FaultsOf lists those of [Faults] for which a file has the fields.
+func FaultsOf(file application.File) []trial.Fault {
+	return slices.DeleteFunc(Faults(), func(f trial.Fault) bool { return f.Lacks(file) != "" })
 }
 
-// sendersOf names the processes that have connected to a mail server without a fault.
-func sendersOf(l record.Learned) (names []string) {
-	for _, r := range l.Runs {
-		for _, c := range r.Connections {
-			if c.Process != "" && !slices.Contains(names, c.Process) {
-				names = append(names, c.Process)
-			}
+// CheckFields returns an error if one of the named faults needs a field that the file does not have.
+func CheckFields(file application.File, names []string) error {
+	for _, f := range Faults() {
+		if field := f.Lacks(file); field != "" && slices.Contains(names, f.Name) {
+			return fmt.Errorf("fault %s needs the field %s in the file", f.Name, field)
 		}
 	}
-	slices.Sort(names)
-	return names
+	return nil
 }
 
-// placesOrders reports whether a fault that is not of steps or services decides when the first customers order.
-func (t *trial) placesOrders(f *Fault) bool {
-	switch {
-	case f.wantsBacklog():
-		return t.whyNoBacklog(f) == ""
-	case t.tester.File.Order == "", len(shoppers{t}.Addresses()) == 0:
-		return false
-	case f.traits().Family == faults.FamilyMailServer && t.tester.model.Delay > 0: // its email comes only after all orders
-		return false
-	}
-	return f.traits().PlacesOrders
+// offered leaves out the faults whose field the file does not have. It is an error to ask for one by name.
+func offered(chosen []trial.Fault, file application.File, only []string) ([]trial.Fault, error) {
+	return slices.DeleteFunc(chosen, func(f trial.Fault) bool { return f.Lacks(file) != "" }), CheckFields(file, only)
 }
 
-// inject arms the fault; done gets its end. remove takes back what is left of it.
-func (f *Fault) inject(ctx context.Context, t *trial, done chan<- error) (remove func(), err error) {
-	o := faults.Outage{Unavailable: faults.Skipped("no customer got an email without a fault")}
-	switch {
-	case f.kind.Make == nil:
-		o.Unavailable = nil
-	case len(t.tester.usual) > 0:
-		site := t.site()
-		site.Settled = f.settled
-		site.NoBacklog = t.whyNoBacklog(f) != ""
-		if t.placesOrders(f) {
-			t.openDesk(site, 0)
-		}
-		if t.tester.looksForCommits(f) {
-			site.OnChange(t.noteCommit)
-		}
-		o = f.kind.Make(site, faults.Params{
-			ID: f.Name, Wait: t.tester.workload + t.tester.withinOrStart(), Patience: t.tester.Within, Lasts: t.tester.longFault,
-		})
+// Undeclared completes "Not tested: …" for what only the file can say about repeated orders.
+func Undeclared(f application.File) (untested []string) {
+	how := "set"
+	if f.Order == "" {
+		how = "use order, and set"
 	}
-	if o.Inject == nil {
-		t.run.skipped = o.Unavailable
-		done <- nil
-		return func() {}, nil
+	if f.Idempotent == nil {
+		untested = append(untested, "repeated orders ("+how+" idempotent)")
 	}
-	if err := o.Prepare(ctx); err != nil {
-		return nil, err
+	if f.Returning == nil {
+		untested = append(untested, "returning customers ("+how+" returning)")
 	}
-	go func() {
-		w, err := o.Inject(ctx)
-		for i, recipient := range w.Rejected {
-			w.Rejected[i] = t.Customer(recipient)
-		}
-		if w.Deferred != "" {
-			w.Deferred = strings.ToLower(t.Customer(w.Deferred))
-		}
-		done <- t.run.note(f.kind.Harm, w, err)
-	}()
-	return func() {
-		if o.Later != nil {
-			t.run.witness = o.Later().Text
-		}
-		_ = o.Cleanup(ctx) // the whole system ends next
-	}, nil
-}
-
-// note keeps what a fault has returned, and of its excuses those that its row grants it.
-func (e *effect) note(harm evidence.Harm, w faults.Witness, err error) error {
-	switch {
-	case errors.As(err, new(faults.Skipped)), errors.As(err, new(faults.Inapplicable)):
-		e.skipped = err
-		return nil
-	case errors.Is(err, faults.ErrNoMoment): // so there is no witness
-		return nil
-	}
-	e.witness, e.remark = w.Text, w.Note
-	e.deferred = w.Deferred
-	if harm.MayExcuse(evidence.RejectedAddress) {
-		e.excused = w.Rejected
-	}
-	if harm.MayExcuse(evidence.WaitingEmail) {
-		e.silence = w.Silence
-	}
-	return err
-}
-
-// addressed returns attempts with the recipients that the mail server has read.
-func addressed(rows []ledger.Attempt) []ledger.Attempt {
-	rows = slices.Clone(rows)
-	for i := range rows {
-		rows[i].Recipient = application.Addressee(rows[i])
-	}
-	return rows
-}
-
-// mainChannel is that of the first email, or else of the first text message.
-func mainChannel(usual []ledger.Attempt) ledger.Attempt {
-	if len(usual) == 0 {
-		return ledger.Attempt{}
-	}
-	return usual[max(0, slices.IndexFunc(usual, func(a ledger.Attempt) bool { return !facts.IsSMS(a.Subject) }))]
+	return untested
 }

@@ -29,7 +29,7 @@ func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (
 		Order:     run + " order", Orders: 6, Cancel: run + " cancel", FailedOrderIsVoid: true,
 		Quiet: time.Second, Grace: time.Second, Within: within, WithinWritten: true, Allow: application.Allow{Unavoidable: application.Any},
 	}, fault)
-	c.longFault = length
+	c.LongFault = length
 	if fault == faults.StepReplyLost || fault == faults.StepFails {
 		c.Step = "order: Redis EXEC jobs"
 	}

@@ -17,6 +17,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/trial"
 	"mailproof/harness/verify"
 )
 
@@ -127,8 +128,8 @@ func (s samples) derive() (quick, others []string) {
 
 var quickFaults = facts.Filter(faultNames(byPriority(Faults())), IsQuick)
 
-func faultNames(faults []Fault) []string {
-	return facts.Map(faults, func(f Fault) string { return f.Name })
+func faultNames(faults []trial.Fault) []string {
+	return facts.Map(faults, func(f trial.Fault) string { return f.Name })
 }
 
 func TestLongNightlyQuickFaultsFindMoreThanTheirShareOfTheTime(t *testing.T) {

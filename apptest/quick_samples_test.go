@@ -15,6 +15,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/parallel"
 	"mailproof/apptest/record"
 	"mailproof/internal/sleep"
 )
@@ -25,18 +26,18 @@ type replayed struct {
 	saved []record.Record
 }
 
-func (r replayed) do(ctx context.Context, t task, _ func(string)) outcome {
+func (r replayed) Do(ctx context.Context, t parallel.Task, _ func(string)) parallel.Outcome {
 	seconds := r.median(t.Fault)
 	if at := slices.IndexFunc(r.saved, func(saved record.Record) bool { return saved.Fault == t.Fault }); at >= 0 {
 		seconds = r.saved[at].Seconds
 	}
 	if !sleep.For(ctx, toDuration(seconds)) {
-		return outcome{err: ctx.Err()}
+		return parallel.Outcome{Err: ctx.Err()}
 	}
-	return outcome{Record: record.Record{Format: 1, Fault: t.Fault, Witness: "replayed"}}
+	return parallel.Outcome{Record: record.Record{Format: 1, Fault: t.Fault, Witness: "replayed"}}
 }
 
-func (replayed) close() error { return nil }
+func (replayed) Close() error { return nil }
 
 func toDuration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
@@ -61,10 +62,10 @@ func (s samples) replayQuick(t *testing.T, name string, jobs int) (ran []string)
 			b.faultFree = toDuration(run.Seconds)
 			time.Sleep(b.faultFree)
 		}
-		test := new(pretended).schedule(t, quietMachine)
+		test := new(pretended).scheduler(t, quietMachine)
 		test.budget = b
 		test.first = replayed{s, saved.Records}
-		test.newRunner = func(string, bool) (runner, error) { return test.first, nil }
+		test.newRunner = func(string, bool) (parallel.Runner, error) { return test.first, nil }
 		require.NoError(t, test.runFaults(t.Context(), FaultsOf(file), jobs))
 		ran = slices.Collect(maps.Keys(test.records))
 	})

@@ -7,9 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/experiment"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/trial"
 	"mailproof/fakes/ledger"
 )
 
@@ -32,7 +34,7 @@ func TestAQuickTestRunsTheFurtherFaultsThatFit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := pretended{takesEffect: true}
-				s := p.schedule(t, quietMachine)
+				s := p.scheduler(t, quietMachine)
 				s.budget = &budget{end: time.Now().Add(c.limit), faultFree: 10 * time.Second, within: time.Minute, baseline: c.baseline}
 				faults, err := choose(names)
 				require.NoError(t, err)
@@ -47,7 +49,7 @@ func TestAQuickTestRunsTheFurtherFaultsThatFit(t *testing.T) {
 }
 
 func TestAQuickTestWithEveryFaultIsAWholeOne(t *testing.T) {
-	s := new(pretended).schedule(t, quietMachine)
+	s := new(pretended).scheduler(t, quietMachine)
 	for _, f := range FaultsOf(s.File) {
 		require.NotContains(t, s.quickNote(), "whole test")
 		s.records[f.Name] = record.Record{}
@@ -58,7 +60,7 @@ func TestAQuickTestWithEveryFaultIsAWholeOne(t *testing.T) {
 }
 
 func TestAQuickTestAlwaysHoldsTheCommitOfAnOrder(t *testing.T) {
-	slow := Fault{Name: faults.StepSlow}
+	slow := trial.Fault{Name: faults.StepSlow}
 	require.True(t, (&budget{}).allows(slow, 1, false))
 	require.False(t, (&budget{workload: true}).allows(slow, 1, false))
 }
@@ -80,10 +82,10 @@ func TestAQuickTestChoosesByWhatWasSeen(t *testing.T) {
 			require.NotEmpty(t, whyNot[fault], name)
 		}
 		l.Inapplicable = whyNot
-		require.Contains(t, judge.Conclude(l, nil).Untested(), "the gap between an order and its email ("+noServices, name)
+		require.Contains(t, judge.Conclude(l, nil).Untested(), "the gap between an order and its email ("+experiment.NoServices, name)
 		require.Regexp(t, c.lacks[0]+".*cannot be injected here", judge.Conclude(l, nil).Untested(), name)
 	}
-	require.True(t, (&budget{}).allows(Fault{Name: "batch-partly-failed"}, 1, false), "however little time is left")
+	require.True(t, (&budget{}).allows(trial.Fault{Name: "batch-partly-failed"}, 1, false), "however little time is left")
 }
 
 func TestAQuickTestWithoutAnApplicableFaultKeepsThemAll(t *testing.T) {

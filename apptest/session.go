@@ -14,6 +14,7 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/parallel"
 	"mailproof/apptest/record"
 	"mailproof/apptest/result"
 	"mailproof/internal/sleep"
@@ -25,12 +26,12 @@ type Session struct {
 	// Parallel is how many runs the machine takes at a time.
 	Parallel int
 
-	schedule *schedule
-	machine  sync.RWMutex // locked by a run that nothing may disturb
-	stop     func()
+	scheduler *scheduler
+	machine   sync.RWMutex // locked by a run that nothing may disturb
+	stop      func()
 
 	mu            sync.Mutex // guards what follows
-	alone, beside runners
+	alone, beside parallel.Pool
 	running       map[string]*attempt
 	// crowded are the folders of the runs that lacked emails and were repeated alone. missed counts the
 	// emails that they lacked, and missedAgain those that their repeats did.
@@ -62,14 +63,14 @@ func Open(ctx context.Context, c Config, jobs *Jobs) (*Session, error) {
 	if jobs != nil {
 		t = inJobs(c, *jobs)
 	}
-	s := &Session{Parallel: 1, schedule: t, running: map[string]*attempt{}, stop: func() {}}
-	s.beside.start = t.newRunner
-	s.alone.start = func(services string, _ bool) (runner, error) { return t.newRunner(services+"-alone", false) }
+	s := &Session{Parallel: 1, scheduler: t, running: map[string]*attempt{}, stop: func() {}}
+	s.beside.Start = t.newRunner
+	s.alone.Start = func(services string, _ bool) (parallel.Runner, error) { return t.newRunner(services+"-alone", false) }
 	var err error
-	if t.first, err = s.alone.take(); err != nil {
+	if t.first, err = s.alone.Take(); err != nil {
 		return s, err
 	}
-	s.alone.giveBack(t.first, true)
+	s.alone.GiveBack(t.first, true)
 	t.Begin("no fault", "two runs, to learn which emails the application sends")
 	needed, err := t.learn(ctx, t.Most == 0)
 	if err != nil {
@@ -77,7 +78,7 @@ func Open(ctx context.Context, c Config, jobs *Jobs) (*Session, error) {
 	}
 	if s.Menu, s.Parallel = c.menu(t.learned), t.Most; t.Most == 0 {
 		const runs = 30 // of a usual search
-		s.Parallel, _ = needed.jobs(runs, runtime.GOMAXPROCS(0), freeMemory())
+		s.Parallel, _ = needed.Jobs(runs, runtime.GOMAXPROCS(0), parallel.FreeMemory())
 		s.Parallel = min(s.Parallel, 2*runtime.GOMAXPROCS(0))
 	}
 	if s.Parallel > 1 {
@@ -90,8 +91,8 @@ func (s *Session) watchLoad() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	go func() {
-		for sleep.For(ctx, tick) {
-			now := s.schedule.load()
+		for sleep.For(ctx, parallel.Tick) {
+			now := s.scheduler.load()
 			s.mu.Lock()
 			count(s.running, now)
 			s.mu.Unlock()
@@ -102,13 +103,13 @@ func (s *Session) watchLoad() {
 // Close ends the services.
 func (s *Session) Close() error {
 	s.stop()
-	return errors.Join(s.beside.close(), s.alone.close())
+	return errors.Join(s.beside.Close(), s.alone.Close())
 }
 
 // Run runs a schedule in a folder below that of the session. If other runs may have caused its result, it
 // runs it again alone, and says so in [result.Fault.Alone].
 func (s *Session) Run(ctx context.Context, plan record.Schedule, dir string) (Tried, error) {
-	name, err := filepath.Rel(s.schedule.Dir, dir)
+	name, err := filepath.Rel(s.scheduler.Dir, dir)
 	if err != nil {
 		return Tried{}, err
 	}
@@ -117,10 +118,10 @@ func (s *Session) Run(ctx context.Context, plan record.Schedule, dir string) (Tr
 		s.machine.RLock()
 		a := s.attempt(ctx, &s.beside, plan, name)
 		s.machine.RUnlock()
-		if why = s.schedule.doubted(a); why == "" {
+		if why = s.scheduler.doubted(a); why == "" {
 			return s.tried(a.outcome.Record, ""), nil
 		}
-		missed = s.schedule.missedIn(a)
+		missed = s.scheduler.missedIn(a)
 	}
 	s.machine.Lock()
 	defer s.machine.Unlock()
@@ -136,11 +137,11 @@ func (s *Session) Run(ctx context.Context, plan record.Schedule, dir string) (Tr
 	s.mu.Lock()
 	if missed > 0 {
 		s.missed += missed
-		s.missedAgain += s.schedule.missedIn(&attempt{outcome: o})
+		s.missedAgain += s.scheduler.missedIn(&attempt{outcome: o})
 	}
 	s.mu.Unlock()
-	if o.err != nil {
-		return Tried{}, fmt.Errorf("schedule %s (%s): %w", name, plan, o.err)
+	if o.Err != nil {
+		return Tried{}, fmt.Errorf("schedule %s (%s): %w", name, plan, o.Err)
 	}
 	return s.tried(o.Record, why), nil
 }
@@ -151,29 +152,29 @@ func (s *Session) keepCrowded(dir string) error {
 	defer s.mu.Unlock()
 	name := fmt.Sprintf("crowded-%d", len(s.crowded)+1)
 	s.crowded = append(s.crowded, name)
-	return os.Rename(dir, filepath.Join(s.schedule.Dir, name))
+	return os.Rename(dir, filepath.Join(s.scheduler.Dir, name))
 }
 
-func (s *Session) attempt(ctx context.Context, pool *runners, plan record.Schedule, name string) *attempt {
+func (s *Session) attempt(ctx context.Context, pool *parallel.Pool, plan record.Schedule, name string) *attempt {
 	a := new(attempt)
 	s.mu.Lock()
-	a.runner, a.outcome.err = pool.take()
+	a.runner, a.outcome.Err = pool.Take()
 	s.running[name] = a
 	s.mu.Unlock()
-	if a.outcome.err == nil {
-		a.outcome = a.runner.do(ctx, task{Fault: name, Learned: s.schedule.learned, Snapshots: s.schedule.copies, Schedule: &plan}, func(string) {})
+	if a.outcome.Err == nil {
+		a.outcome = a.runner.Do(ctx, parallel.Task{Fault: name, Learned: s.scheduler.learned, Snapshots: s.scheduler.copies, Schedule: &plan}, func(string) {})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, local := a.runner.(*localRunner) // a job ends with ctx
+	_, local := a.runner.(*parallel.Local) // a job ends with ctx
 	delete(s.running, name)
-	pool.giveBack(a.runner, local || a.outcome.err == nil && ctx.Err() == nil)
+	pool.GiveBack(a.runner, local || a.outcome.Err == nil && ctx.Err() == nil)
 	return a
 }
 
 func (s *Session) tried(r record.Record, alone string) Tried {
-	m := facts.ModelOf(s.schedule.learned)
-	t := Tried{Result: judge.Judge(s.schedule.learned, r), Broken: judge.Broken(m, (*facts.Record)(&r)), record: r}
+	m := facts.ModelOf(s.scheduler.learned)
+	t := Tried{Result: judge.Judge(s.scheduler.learned, r), Broken: judge.Broken(m, (*facts.Record)(&r)), record: r}
 	if t.Result.Alone = alone; r.Breaks != nil {
 		t.Chains = r.Breaks.Chains
 	}
@@ -182,9 +183,9 @@ func (s *Session) tried(r record.Record, alone string) Tried {
 
 // Keep moves the evidence of a run into a folder of this name, where [Check] finds it. command repeats the run.
 func (s *Session) Keep(t *Tried, name, command string) error {
-	dir, r := filepath.Join(s.schedule.Dir, name), &t.record
+	dir, r := filepath.Join(s.scheduler.Dir, name), &t.record
 	if r.Fault != name {
-		if err := errors.Join(os.RemoveAll(dir), os.Rename(filepath.Join(s.schedule.Dir, r.Fault), dir)); err != nil {
+		if err := errors.Join(os.RemoveAll(dir), os.Rename(filepath.Join(s.scheduler.Dir, r.Fault), dir)); err != nil {
 			return err
 		}
 	}
@@ -198,21 +199,10 @@ func (s *Session) Conclude(kept ...Tried) result.Application {
 	for _, t := range kept {
 		records = append(records, t.record)
 	}
-	res := judge.Conclude(s.schedule.learned, records)
+	res := judge.Conclude(s.scheduler.learned, records)
 	res.Jobs = s.Parallel
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	res.Summary = strings.TrimSpace(res.Summary + " " + judge.MissedAtFirst(s.missed, s.missedAgain, s.crowded))
 	return res
-}
-
-// doubted says why a run beside others must be repeated alone, "" if it need not.
-func (s *schedule) doubted(a *attempt) string {
-	if a.outcome.err != nil {
-		return "it could not be run in parallel with the others: " + strings.SplitN(a.outcome.err.Error(), "\n", 2)[0]
-	}
-	if r := a.outcome.Record; r.Schedule != nil && r.Witness == "" {
-		return "" // a drawn fault often has no moment
-	}
-	return doubt(judge.Judge(s.learned, a.outcome.Record), a.ticks, s.File.Within)
 }

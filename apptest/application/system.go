@@ -90,6 +90,14 @@ type Event struct {
 // ErrHarness marks a failure of mailproof or of the machine, for which the application is not to blame.
 var ErrHarness = errors.New("mailproof itself failed")
 
+// OfHarness marks an error as an [ErrHarness]. err may be nil.
+func OfHarness(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrHarness, err)
+}
+
 // Start makes a new system below dir: mail servers, services, prepare, processes. copies is how
 // many there are of each process that may be killed and serves no port.
 func (m *Machine) Start(ctx context.Context, f File, name, dir string, seed uint64, copies int) (s *System, err error) {
@@ -107,7 +115,7 @@ func (m *Machine) start(ctx context.Context, f File, name, dir string, seed uint
 	own := f.Compose == "" // nothing of the application has been started or read
 	defer func() {
 		if err != nil && own {
-			err = fmt.Errorf("%w: %w", ErrHarness, err)
+			err = OfHarness(err)
 		}
 		if err != nil {
 			if hint := s.folderHint(); hint != "" {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"mailproof/apptest"
+	"mailproof/apptest/trial"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/runner"
 	"mailproof/harness/summary"
@@ -39,7 +40,7 @@ func (f chaosFlags) runSchedule(cmd *cobra.Command, binary string) error {
 func loadSchedule(file string) (runner.Schedule, error) {
 	schedule, err := runner.LoadSchedule(file)
 	unknown, isUnknown := errors.AsType[runner.UnknownFaultError](err)
-	if isUnknown && slices.ContainsFunc(apptest.Faults(), func(f apptest.Fault) bool { return f.Name == unknown.Name }) {
+	if isUnknown && slices.ContainsFunc(apptest.Faults(), func(f trial.Fault) bool { return f.Name == unknown.Name }) {
 		err = fmt.Errorf("schedule %s: %w", file, runner.FaultOnlyIn(`"mailproof test"`, unknown.Name))
 	}
 	return schedule, err

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/apptest"
+	"mailproof/apptest/parallel"
 	"mailproof/harness/evidence"
 	"mailproof/harness/infra/provider"
 	"mailproof/harness/runner"
@@ -84,7 +84,7 @@ prints their share, and lists the branches that no schedule ran in not-run.txt, 
 				return usage(err)
 			}
 			f.shrinkSchedule = cmd.Flags().Changed("shrink")
-			if len(args) > 0 && apptest.IsJob() {
+			if len(args) > 0 && parallel.IsJob() {
 				f.test.serve(cmd.Context(), binary, args[0])
 				return nil
 			}

@@ -15,6 +15,7 @@ import (
 
 	"mailproof/apptest"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/learn"
 	"mailproof/apptest/record"
 	"mailproof/apptest/result"
 	"mailproof/apptest/testreport"
@@ -124,7 +125,7 @@ func (a *applicationSearch) openSession(ctx context.Context, dir string, screen 
 	config.Done = screen.done
 	session, err := apptest.Open(ctx, config, a.flags.test.ownNetworks(config, screen.say))
 	screen.clear()
-	if errors.Is(err, apptest.ErrNotTestable) && ctx.Err() == nil {
+	if errors.Is(err, learn.ErrNotTestable) && ctx.Err() == nil {
 		return session, cli.Verdict{Code: verify.Invalid.ExitCode(), Text: visible.Text(err.Error())}
 	}
 	if err != nil {

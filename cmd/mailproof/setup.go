@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"mailproof/apptest"
 	"mailproof/apptest/application"
+	"mailproof/apptest/parallel"
 	"mailproof/harness/infra/setup"
 	"mailproof/harness/verify"
 )
@@ -93,8 +93,8 @@ func doctorCommand() *cobra.Command {
 needs. It changes nothing. The exit code is 3 when a program is missing.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if apptest.IsJob() {
-				apptest.TryIsolation(cmd.Context())
+			if parallel.IsJob() {
+				parallel.TryIsolation(cmd.Context())
 				return nil
 			}
 			return doctor(cmd.Context(), cmd.OutOrStdout(), os.Args[0])
@@ -121,7 +121,7 @@ func doctor(ctx context.Context, out io.Writer, binary string) error {
 		}
 	}
 	state, advice := "ok", ""
-	if err := apptest.CheckIsolation(ctx, "doctor"); err != nil {
+	if err := parallel.CheckIsolation(ctx, "doctor"); err != nil {
 		state, advice = "denied", fmt.Sprintf("\n%s test cannot run: %v\n", binary, err)
 	}
 	_, err := fmt.Fprintf(t, "%s\tnamespaces\tfor mailproof test\t\n%s", state, advice)

@@ -23,10 +23,13 @@ import (
 	"mailproof/apptest/baseline"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/learn"
+	"mailproof/apptest/parallel"
 	"mailproof/apptest/record"
 	"mailproof/apptest/result"
 	"mailproof/apptest/snapshot"
 	"mailproof/apptest/testreport"
+	"mailproof/apptest/trial"
 	"mailproof/fakes/cli"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
@@ -90,7 +93,7 @@ error, 64 an invalid command line or file.`,
 			if len(args) > 0 {
 				path = args[0]
 			}
-			if apptest.IsJob() {
+			if parallel.IsJob() {
 				f.serve(cmd.Context(), binary, path)
 				return nil
 			}
@@ -160,7 +163,7 @@ func (f testFlags) check(file application.File) error {
 	return nil
 }
 
-func faultNames(faults []apptest.Fault) (names []string) {
+func faultNames(faults []trial.Fault) (names []string) {
 	for _, fault := range faults {
 		names = append(names, fault.Name)
 	}
@@ -273,11 +276,11 @@ func (f testFlags) cache(file application.File, path string) snapshot.Cache {
 
 // serve is the life of a job that the test has started with the same command line.
 func (f testFlags) serve(ctx context.Context, binary, path string) {
-	apptest.ServeJob(ctx, func(dir string, seed uint64) (apptest.Config, error) {
+	parallel.ServeJob(ctx, func(dir string, seed uint64) (trial.Config, error) {
 		f.seed = seed
 		c, err := f.config(binary, path)
 		c.Dir = dir
-		return c, err
+		return c.Config, err
 	})
 }
 
@@ -335,7 +338,7 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	}
 	if len(res.Faults) == 0 && err != nil {
 		res.File, res.Command = path, c.Again("")
-		notTestable := errors.Is(err, apptest.ErrNotTestable) && ctx.Err() == nil
+		notTestable := errors.Is(err, learn.ErrNotTestable) && ctx.Err() == nil
 		if err = errors.Join(err, reportUnstarted(dir, res, err)); notTestable {
 			return cli.Verdict{Code: verify.Invalid.ExitCode(), Text: visible.Text(err.Error())}
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"mailproof/apptest"
+	"mailproof/apptest/learn"
 	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 )
@@ -29,7 +29,7 @@ func reportUnstarted(dir string, res result.Application, err error) error {
 	switch {
 	case errors.Is(err, errInterrupted):
 		res.Verdict, res.Summary = verify.Undecided, "The test was interrupted before its first result."
-	case errors.Is(err, apptest.ErrNotTestable):
+	case errors.Is(err, learn.ErrNotTestable):
 		res.Verdict, res.Summary = verify.Invalid, "The application does not work without a fault, so nothing was tested."
 	case errors.As(err, new(usageError)):
 		res.Verdict, res.Summary = verify.Invalid, "The command line or a file has a mistake, so nothing was tested."
