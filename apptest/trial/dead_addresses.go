@@ -7,30 +7,43 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
+	"mailproof/apptest/joblog"
 	"mailproof/apptest/pace"
 )
 
-// addDeadAddresses continues bad-address. [pace.Dead] decides how; this is what it sees and does.
-func (t *trial) addDeadAddresses(ctx context.Context, f *Fault) error {
-	if f.Name != "bad-address" || len(t.run.excused) == 0 {
+// deadAddresses continues bad-address with further customers whose address is rejected.
+type deadAddresses struct {
+	plan      *Plan
+	rec       *recorder
+	effect    *effect
+	arrivals  *arrivals
+	customers *customers
+	injector  *injector
+
+	jobs *joblog.Log // shows the size of a batch; may be nil
+}
+
+// run continues bad-address. [pace.Dead] decides how; this is what it sees and does.
+func (d *deadAddresses) run(ctx context.Context, f *Fault) error {
+	if f.Name != "bad-address" || len(d.effect.excused) == 0 {
 		return nil
 	}
-	file, r := t.tester.File, t.snapshot()
-	maxOrders, batch := t.tester.Supply.Max, 0
+	file, r := d.plan.File, d.rec.snapshot()
+	maxOrders, batch := d.plan.Supply.Max, 0
 	if file.Order == "" {
 		maxOrders = 0
 	}
-	if t.jobs != nil {
-		batch = int(t.jobs.Batch.Load())
+	if d.jobs != nil {
+		batch = int(d.jobs.Batch.Load())
 	}
-	p, site := pace.NewDead(len(r.Orders), maxOrders, batch), t.site()
+	p, site := pace.NewDead(len(r.Orders), maxOrders, batch), d.injector.site()
 	site.NextCustomer = func() string { return file.Address(p.Customer) }
 	succeeded, began := true, time.Now()
 	for {
 		switch p.Next(succeeded, time.Since(began)) {
 		case pace.AwaitOthers:
-			orderFailed := slices.ContainsFunc(t.run.excused, r.OrderFailed)
-			succeeded = !orderFailed && t.await(ctx, file.Within, func() bool { return t.missing() == 0 })
+			orderFailed := slices.ContainsFunc(d.effect.excused, r.OrderFailed)
+			succeeded = !orderFailed && d.arrivals.await(ctx, file.Within, func() bool { return d.arrivals.missing() == 0 })
 			began = time.Now()
 		case pace.OrderDead:
 			address := file.Address(p.Customer)
@@ -39,13 +52,13 @@ func (t *trial) addDeadAddresses(ctx context.Context, f *Fault) error {
 			if err != nil {
 				return err
 			}
-			t.run.excused = append(t.run.excused, address)
-			succeeded = t.orderNext(ctx)
+			d.effect.excused = append(d.effect.excused, address)
+			succeeded = d.customers.orderNext(ctx)
 		case pace.OrderGood:
 			p.Result.Good = file.Address(p.Customer)
-			succeeded = t.orderNext(ctx)
+			succeeded = d.customers.orderNext(ctx)
 		case pace.EndDead:
-			t.update(func(r *facts.Record) { r.Dead = &p.Result })
+			d.rec.update(func(r *facts.Record) { r.Dead = &p.Result })
 			return nil
 		}
 	}

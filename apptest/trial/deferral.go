@@ -11,19 +11,18 @@ import (
 
 // endDeferralLater lifts the 450 of one address once the other emails have arrived. That may take steps of the clock,
 // so the run goes on meanwhile.
-func (t *trial) endDeferralLater(ctx context.Context, lift func()) {
-	deferred := t.run.deferred
+func endDeferralLater(ctx context.Context, deferred string, rec *recorder, emails *arrivals, lift func()) {
 	if deferred == "" {
 		return
 	}
-	t.update(func(r *facts.Record) { r.Deferral = &record.Deferral{Recipient: deferred} })
+	rec.update(func(r *facts.Record) { r.Deferral = &record.Deferral{Recipient: deferred} })
 	go func() {
-		for t.missingBut(deferred) > 0 {
+		for emails.missingBut(deferred) > 0 {
 			if !sleep.For(ctx, glance) {
 				return
 			}
 		}
 		lift()
-		t.update(func(r *facts.Record) { r.Deferral = &record.Deferral{Recipient: deferred, Until: evidence.Now()} })
+		rec.update(func(r *facts.Record) { r.Deferral = &record.Deferral{Recipient: deferred, Until: evidence.Now()} })
 	}()
 }

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/record"
 	"mailproof/apptest/usage"
 	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
-	"mailproof/internal/sleep"
 )
 
 const (
@@ -28,93 +28,82 @@ const (
 	patience = 3
 )
 
-// flood times some orders, starts the bulk emails, and times as many again. It does not wait for the
+// flood times orders before and behind the bulk emails of the command flood.
+type flood struct {
+	plan      *Plan
+	system    *application.System
+	rec       *recorder
+	effect    *effect
+	arrivals  *arrivals
+	customers *customers
+}
+
+// run times some orders, starts the bulk emails, and times as many again. It does not wait for the
 // bulk emails: they end with the run.
-func (t *trial) flood(ctx context.Context, armed <-chan error) error {
-	if err := <-armed; err != nil || t.run.skipped != nil {
+func (fl *flood) run(ctx context.Context, armed <-chan error) error {
+	if err := <-armed; err != nil || fl.effect.skipped != nil {
 		return err
 	}
-	if t.tester.Model.Delay > 0 {
-		t.run.skipped = faults.Inapplicable("the application sends only when its clock is moved, so its emails cannot be timed")
+	if fl.plan.Model.Delay > 0 {
+		fl.effect.skipped = faults.Inapplicable("the application sends only when its clock is moved, so its emails cannot be timed")
 		return nil
 	}
-	file, each := t.tester.File, min(t.tester.File.Orders/2, mostTimed)
-	t.update(func(r *facts.Record) { r.Began, r.Flood = evidence.Now(), new(record.Flood) })
-	defer t.update(func(r *facts.Record) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
-	if !t.timeOrders(ctx, 1, each, file.Within) {
+	file, each := fl.plan.File, min(fl.plan.File.Orders/2, mostTimed)
+	fl.rec.update(func(r *facts.Record) { r.Began, r.Flood = evidence.Now(), new(record.Flood) })
+	defer fl.rec.update(func(r *facts.Record) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
+	if !fl.timeOrders(ctx, 1, each, file.Within) {
 		return context.Cause(ctx)
 	}
 	flood := record.Flood{From: evidence.Now()}
-	defer t.update(func(r *facts.Record) { r.Flood = &flood })
+	defer fl.rec.update(func(r *facts.Record) { r.Flood = &flood })
 	bulkSince := func(from int64) bool {
-		return slices.ContainsFunc(t.rows(), func(a ledger.Attempt) bool { return a.From > from && t.tester.Model.Bulk(a) })
+		return slices.ContainsFunc(fl.system.Ledger(), func(a ledger.Attempt) bool { return a.From > from && fl.plan.Model.Bulk(a) })
 	}
-	t.tester.Progress("flood runs")
+	fl.plan.Progress("flood runs")
 	running, stop := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	var failed string
 	go func() {
 		defer close(ended)
-		if err := t.Run(running, "flood", file.Flood); err != nil && running.Err() == nil {
+		if err := fl.system.Run(running, "flood", file.Flood); err != nil && running.Err() == nil {
 			failed = strings.TrimSpace(err.Error())
 		}
 	}()
 	defer func() { stop(); <-ended; flood.Failed = failed }()
-	if !t.await(ctx, file.Within, func() bool { return bulkSince(flood.From) || closed(ended) && failed != "" }) {
+	if !fl.arrivals.await(ctx, file.Within, func() bool { return bulkSince(flood.From) || closed(ended) && failed != "" }) {
 		return context.Cause(ctx)
 	}
-	if t.await(ctx, filling, func() bool { return closed(ended) }) && failed != "" {
+	if fl.arrivals.await(ctx, filling, func() bool { return closed(ended) }) && failed != "" {
 		return nil
 	}
 	var cpu usage.Meter
 	cpu.Read()
-	arrived := t.timeOrders(ctx, each+1, 2*each, patience*file.Allow.MostP95())
+	arrived := fl.timeOrders(ctx, each+1, 2*each, patience*file.Allow.MostP95())
 	flood.FreeCPU = cpu.Read().Free
 	if last := evidence.Now(); arrived { // one more bulk email shows that the flood was still waiting
-		t.await(ctx, file.Quiet, func() bool { return bulkSince(last) })
+		fl.arrivals.await(ctx, file.Quiet, func() bool { return bulkSince(last) })
 	}
 	return context.Cause(ctx)
 }
 
-func closed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 // timeOrders places some orders, and reports whether their emails have arrived within limit after the last one.
-func (t *trial) timeOrders(ctx context.Context, first, last int, limit time.Duration) bool {
+func (fl *flood) timeOrders(ctx context.Context, first, last int, limit time.Duration) bool {
 	var awaited []string
 	arrived := func() bool {
-		rows := t.rows()
-		awaited = slices.DeleteFunc(awaited, func(address string) bool { return t.tester.Model.Served(rows, address) != 0 })
+		rows := fl.system.Ledger()
+		awaited = slices.DeleteFunc(awaited, func(address string) bool { return fl.plan.Model.Served(rows, address) != 0 })
 		return len(awaited) == 0
 	}
-	for n := first; n <= last && ctx.Err() == nil && !t.flooded(); n++ {
+	for n := first; n <= last && ctx.Err() == nil && !fl.arrivals.flooded(); n++ {
 		limited, stop := context.WithTimeout(ctx, limit)
-		o := t.placeOrder(limited, n)
+		o := fl.customers.place(limited, n)
 		if stop(); o.Hung {
 			return false
 		}
-		if t.tester.Model.Timed(o) {
+		if fl.plan.Model.Timed(o) {
 			awaited = append(awaited, o.Email)
 		}
-		t.await(ctx, spacing, arrived)
+		fl.arrivals.await(ctx, spacing, arrived)
 	}
-	return t.await(ctx, limit, arrived)
+	return fl.arrivals.await(ctx, limit, arrived)
 }
-
-// await reports whether something has become so in time.
-func (t *trial) await(ctx context.Context, limit time.Duration, so func() bool) bool {
-	for end := time.Now().Add(limit); !so(); {
-		if time.Now().After(end) || t.flooded() || !sleep.For(ctx, glance) {
-			return false
-		}
-	}
-	return true
-}
-
-func (t *trial) flooded() bool { return t.SMTP.Totals().Stored+t.Resend.Totals().Stored >= mostBulk }

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
-	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
@@ -29,6 +29,10 @@ const (
 // processes, and the logs that it writes. The orders' output counts only without processes, because it is otherwise
 // that of a client.
 type logFollower struct {
+	system  *application.System
+	dir     string   // of the run
+	servers []string // the containers of databases and queues, whose logs do not count
+
 	logs       []*followedLog
 	nextSearch time.Time
 }
@@ -41,21 +45,20 @@ type followedLog struct {
 	size       int // of their texts
 }
 
-// followLogs reads them until stop is called, which returns all that they have gained.
-func (t *trial) followLogs(ctx context.Context) (stop func() []record.Output) {
-	var f logFollower
+// follow reads the logs until stop is called, which returns all that they have gained.
+func (f *logFollower) follow(ctx context.Context) (stop func() []record.Output) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for f.look(t, false); sleep.For(ctx, glance); {
-			f.look(t, false)
+		for f.look(false); sleep.For(ctx, glance); {
+			f.look(false)
 		}
 	}()
 	return func() (all []record.Output) {
 		cancel()
 		<-done
-		f.look(t, true)
+		f.look(true)
 		for _, log := range f.logs {
 			all = append(all, log.outputs...)
 		}
@@ -64,9 +67,9 @@ func (t *trial) followLogs(ctx context.Context) (stop func() []record.Output) {
 	}
 }
 
-func (f *logFollower) look(t *trial, last bool) {
+func (f *logFollower) look(last bool) {
 	if began := time.Now(); last || began.After(f.nextSearch) {
-		f.search(t)
+		f.search()
 		f.nextSearch = time.Now().Add(searchPause * time.Since(began))
 	}
 	for _, log := range f.logs {
@@ -75,26 +78,26 @@ func (f *logFollower) look(t *trial, last bool) {
 }
 
 // search adds the logs that are new.
-func (f *logFollower) search(t *trial) {
+func (f *logFollower) search() {
 	add := func(log followedLog) {
 		if !slices.ContainsFunc(f.logs, func(known *followedLog) bool { return known.name == log.name }) {
 			f.logs = append(f.logs, &log)
 		}
 	}
 	var processes []string
-	for _, p := range t.Processes() {
-		isServer := slices.ContainsFunc(t.tester.Learned.Servers, func(server string) bool { return strings.HasPrefix(p.Name(), server+"-") })
+	for _, p := range f.system.Processes() {
+		isServer := slices.ContainsFunc(f.servers, func(server string) bool { return strings.HasPrefix(p.Name(), server+"-") })
 		if !isServer {
 			processes = append(processes, p.Name())
 		}
 	}
-	if len(t.Processes()) == 0 {
+	if len(f.system.Processes()) == 0 {
 		processes = []string{"order", "workload"}
 	}
 	for _, name := range processes {
-		add(followedLog{name: name + ".log", path: filepath.Join(t.dir, name+".log"), process: name})
+		add(followedLog{name: name + ".log", path: filepath.Join(f.dir, name+".log"), process: name})
 	}
-	for _, written := range t.WrittenLogs() {
+	for _, written := range f.system.WrittenLogs() {
 		add(followedLog{name: written.Name, path: written.Path, offset: written.Start})
 	}
 }
@@ -132,7 +135,7 @@ func (l *followedLog) read(last bool) {
 
 // noteLogs keeps the usual lines of a fault-free run. If an email is missing or may have come twice, it keeps the
 // new lines too.
-func (t *trial) noteLogs(outputs []record.Output, r *facts.Record, missing bool) {
+func noteLogs(plan *Plan, outputs []record.Output, r *facts.Record, missing bool) {
 	texts := map[string][]string{}
 	for _, out := range outputs {
 		texts[out.File] = append(texts[out.File], out.Text)
@@ -141,15 +144,15 @@ func (t *trial) noteLogs(outputs []record.Output, r *facts.Record, missing bool)
 	for name, parts := range texts {
 		logs[name] = strings.Join(parts, "")
 	}
-	if t.how == pace.Learning {
+	if plan.learning() {
 		r.LogShapes = record.LogShapes(logs)
 	}
 	if !missing && !mayHaveCopies(r) {
 		return
 	}
-	if t.how != pace.Learning {
-		r.NewLogLine = record.NewLogLine(logs, t.tester.Learned.Runs)
-		r.Logged = record.NewLines(outputs, t.tester.Learned.Runs)
+	if !plan.learning() {
+		r.NewLogLine = record.NewLogLine(logs, plan.Learned.Runs)
+		r.Logged = record.NewLines(outputs, plan.Learned.Runs)
 		return
 	}
 	r.Logged = record.NewLines(outputs, nil) // an earlier run may have lost emails in the same way

@@ -26,8 +26,7 @@ func TestALogIsFollowedInWholeLines(t *testing.T) {
 func TestNewLinesAreKeptIfAnEmailMayHaveComeTwice(t *testing.T) {
 	for _, storedTwice := range []bool{false, true} {
 		r := &facts.Record{Rows: []ledger.Attempt{{Recipient: "ann@shop.test", Stored: storedTwice}, {Recipient: "ann@shop.test", Stored: true}}}
-		live := &trial{tester: new(Plan)}
-		live.noteLogs([]record.Output{{File: "worker.log", Text: "error: closed"}}, r, false)
+		noteLogs(new(Plan), []record.Output{{File: "worker.log", Text: "error: closed"}}, r, false)
 		require.Equal(t, storedTwice, len(r.Logged) > 0)
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"mailproof/apptest/facts"
 	"mailproof/apptest/inbox"
 	"mailproof/apptest/judge"
-	"mailproof/apptest/pace"
 	"mailproof/apptest/record"
 	"mailproof/fakes/ledger"
 	"mailproof/harness/evidence"
@@ -37,43 +36,51 @@ const (
 	mostSaid = 200
 )
 
-// opener is the state of the command open in a run.
+// opener runs the command open, which uses the link or the code of an email as its customer would.
 type opener struct {
+	plan   *Plan
+	system *application.System
+	rec    *recorder
+	effect *effect
+
+	dir string // of open.log
+	off bool   // the file has no open, or the fault is one after which nothing is opened
+
 	inbox inbox.Inbox
 	seen  [2]int // the lines of expect and the stored copies, when emails were last looked for
 	hung  int
-	kept  []ledger.Attempt // for [trial.openSpoiled]
+	kept  []ledger.Attempt // for [opener.openSpoiled]
 }
 
 // openNew opens the emails that have arrived since the last call, and reports whether there were any. It is called
 // only after the fault, so the fault breaks no step of the command.
-func (t *trial) openNew(ctx context.Context) (bool, error) {
-	if t.tester.File.Open == "" || t.record.Fault == facts.LongOutage || t.run.silence != nil || t.run.skipped != nil { // a silent connection still holds its process
+func (op *opener) openNew(ctx context.Context) (bool, error) {
+	if op.off || op.effect.silence != nil || op.effect.skipped != nil { // a silent connection still holds its process
 		return false, nil
 	}
-	r, m := t.snapshot(), t.tester.Model
+	r, m := op.rec.snapshot(), op.plan.Model
 	seen := [2]int{len(r.Listed), r.Stored()}
-	if seen == t.opener.seen || t.how == pace.Learning && r.Swept > 0 {
+	if seen == op.seen || op.plan.learning() && r.Swept > 0 {
 		return false, nil
 	}
-	if t.opener.seen = seen; t.how == pace.Learning {
+	if op.seen = seen; op.plan.learning() {
 		r = r.Unswept()
 		m = facts.ModelOf(record.Learned{Settings: m.Settings, Runs: []record.Record{record.Record(*r)}})
 	}
 	due := m.ToOpen(r, 1)
-	if t.hasControls() {
-		due = t.opener.keepForSpoiling(m, due)
+	if op.plan.hasControls() {
+		due = op.keepForSpoiling(m, due)
 	}
-	if len(due) == 0 || t.opener.hung >= mostHung {
+	if len(due) == 0 || op.hung >= mostHung {
 		return false, nil
 	}
-	return true, t.openUntilSure(ctx, r, due, func(ledger.Attempt) bool { return true })
+	return true, op.openUntilSure(ctx, r, due, func(ledger.Attempt) bool { return true })
 }
 
 // openBeforeRepeat opens the emails of failed orders, as their customers may before the orders are sent again. The last
 // email of another customer comes first, and shows whether the application has recovered.
-func (t *trial) openBeforeRepeat(ctx context.Context, customers []string) error {
-	r, m := t.snapshot(), t.tester.Model
+func (op *opener) openBeforeRepeat(ctx context.Context, customers []string) error {
+	r, m := op.rec.snapshot(), op.plan.Model
 	all := m.ToOpen(r, 1)
 	ofFailed := func(a ledger.Attempt) bool { return slices.Contains(customers, facts.RecipientOf(a)) }
 	due := facts.Filter(all, func(copies []ledger.Attempt) bool { return ofFailed(copies[0]) })
@@ -84,57 +91,57 @@ func (t *trial) openBeforeRepeat(ctx context.Context, customers []string) error 
 	if found {
 		due = slices.Insert(due, 0, control)
 	}
-	return t.openUntilSure(ctx, r, due, func(a ledger.Attempt) bool { return ofFailed(a) || found && a.ID == control[0].ID })
+	return op.openUntilSure(ctx, r, due, func(a ledger.Attempt) bool { return ofFailed(a) || found && a.ID == control[0].ID })
 }
 
 // openUntilSure opens the emails that are due. After a fault, it tries those again that have failed and that are wanted:
 // a few times, and for as long as nothing shows that the application has recovered.
-func (t *trial) openUntilSure(ctx context.Context, r *facts.Record, due [][]ledger.Attempt, wanted func(ledger.Attempt) bool) error {
-	recovering, cancel := context.WithTimeout(ctx, t.tester.File.Within)
+func (op *opener) openUntilSure(ctx context.Context, r *facts.Record, due [][]ledger.Attempt, wanted func(ledger.Attempt) bool) error {
+	recovering, cancel := context.WithTimeout(ctx, op.plan.File.Within)
 	defer cancel()
 	if !r.OpensAgain(r.Closed) {
-		_ = t.AwaitReady(recovering) // the tries show it if a process has not come back
+		_ = op.system.AwaitReady(recovering) // the tries show it if a process has not come back
 	}
 	for began, tries := r.Closed, openTries; ; {
-		if err := t.openEach(ctx, due); err != nil || t.how == pace.Learning {
+		if err := op.openEach(ctx, due); err != nil || op.plan.learning() {
 			return err
 		}
-		now := t.snapshot()
+		now := op.rec.snapshot()
 		if !now.OpensAgain(began) && recovering.Err() == nil {
 			tries++
 		}
-		due = facts.Filter(t.tester.Model.ToOpen(now, tries), func(copies []ledger.Attempt) bool { return wanted(copies[0]) })
-		if len(due) == 0 || t.opener.hung >= mostHung || !sleep.For(ctx, time.Second) {
+		due = facts.Filter(op.plan.Model.ToOpen(now, tries), func(copies []ledger.Attempt) bool { return wanted(copies[0]) })
+		if len(due) == 0 || op.hung >= mostHung || !sleep.For(ctx, time.Second) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
 // openEach tries the copies of each email until one works.
-func (t *trial) openEach(ctx context.Context, emails [][]ledger.Attempt) error {
-	r := t.snapshot()
+func (op *opener) openEach(ctx context.Context, emails [][]ledger.Attempt) error {
+	r := op.rec.snapshot()
 	for _, a := range r.Rows {
-		if a.Stored && !t.opener.inbox.Has(a.ID) {
-			raw, _ := t.rawMail(a) // openCopy reports one that is gone
-			t.opener.inbox.Add(a, raw)
+		if a.Stored && !op.inbox.Has(a.ID) {
+			raw, _ := op.rawMail(a) // openCopy reports one that is gone
+			op.inbox.Add(a, raw)
 		}
 	}
 	for i, copies := range emails {
-		t.tester.Progress(fmt.Sprintf("runs open for email %d of %d", i+1, len(emails)))
+		op.plan.Progress(fmt.Sprintf("runs open for email %d of %d", i+1, len(emails)))
 		for _, a := range copies {
-			if t.opener.hung >= mostHung {
+			if op.hung >= mostHung {
 				return nil
 			}
-			o, err := t.openCopy(ctx, a, t.customerOf(r, a), nil)
+			o, err := op.openCopy(ctx, a, op.customerOf(r, a), nil)
 			if err != nil {
 				return cmp.Or(context.Cause(ctx), application.OfHarness(err))
 			}
-			t.update(func(r *facts.Record) { r.Opens = append(r.Opens, o) })
+			op.rec.update(func(r *facts.Record) { r.Opens = append(r.Opens, o) })
 			if o.Hung {
-				t.opener.hung++
+				op.hung++
 			}
-			if took := time.Duration(o.To - o.From); i == 1 && t.hasControls() && took*time.Duration(len(emails)) > slowOpens {
-				t.tester.Progress(fmt.Sprintf("%sopen takes %s for one email, and each run opens all of them. A quicker command, or a lower value of orders, shortens the test", Notice, judge.About(took)))
+			if took := time.Duration(o.To - o.From); i == 1 && op.plan.hasControls() && took*time.Duration(len(emails)) > slowOpens {
+				op.plan.Progress(fmt.Sprintf("%sopen takes %s for one email, and each run opens all of them. A quicker command, or a lower value of orders, shortens the test", Notice, judge.About(took)))
 			}
 			if o.Failed == "" || o.Hung {
 				break
@@ -144,18 +151,18 @@ func (t *trial) openEach(ctx context.Context, emails [][]ledger.Attempt) error {
 	return nil
 }
 
-// rawMail takes a row of [trial.snapshot].
-func (t *trial) rawMail(a ledger.Attempt) ([]byte, bool) {
+// rawMail takes a row of [recorder.snapshot].
+func (op *opener) rawMail(a ledger.Attempt) ([]byte, bool) {
 	if a.ID > math.MaxUint32 {
-		return t.Resend.Mail(a.ID & math.MaxUint32)
+		return op.system.Resend.Mail(a.ID & math.MaxUint32)
 	}
-	return t.SMTP.Mail(a.ID)
+	return op.system.SMTP.Mail(a.ID)
 }
 
 // customerOf returns the variables of the order that an email is for. A workload has only a recipient.
-func (t *trial) customerOf(r *facts.Record, a ledger.Attempt) map[string]string {
+func (op *opener) customerOf(r *facts.Record, a ledger.Attempt) map[string]string {
 	if n := application.Number(facts.RecipientOf(a)); n > 0 && len(r.Orders) > 0 {
-		variables := t.tester.File.CustomerVariables(n)
+		variables := op.plan.File.CustomerVariables(n)
 		variables["N"] = strconv.Itoa(r.NumberFor(a))
 		return variables
 	}
@@ -163,12 +170,12 @@ func (t *trial) customerOf(r *facts.Record, a ledger.Attempt) map[string]string 
 }
 
 // openCopy runs the command once. What an email says reaches it only in variables and in the file.
-func (t *trial) openCopy(ctx context.Context, a ledger.Attempt, variables map[string]string, wrong inbox.Spoiled) (o record.Open, err error) {
-	raw, kept := t.rawMail(a)
+func (op *opener) openCopy(ctx context.Context, a ledger.Attempt, variables map[string]string, wrong inbox.Spoiled) (o record.Open, err error) {
+	raw, kept := op.rawMail(a)
 	if !kept {
 		return o, fmt.Errorf("open: the mail server no longer has %q to %s", a.Subject, a.Recipient)
 	}
-	file, err := os.CreateTemp(t.TempDir(), "mailproof-*.eml")
+	file, err := os.CreateTemp(op.system.TempDir(), "mailproof-*.eml")
 	if err != nil {
 		return o, err
 	}
@@ -178,12 +185,12 @@ func (t *trial) openCopy(ctx context.Context, a ledger.Attempt, variables map[st
 		return o, err
 	}
 	o.Row = a.ID
-	link, code := t.opener.inbox.Choose(a.ID)
+	link, code := op.inbox.Choose(a.ID)
 	o.Link, o.Code = wrong.Link(link), wrong.Code(code)
-	maps.Copy(variables, t.tester.File.Extra) // the command may check the expiry itself, so it needs the application's clock
+	maps.Copy(variables, op.plan.File.Extra) // the command may check the expiry itself, so it needs the application's clock
 	variables["LINK"], variables["CODE"], variables["MAIL_FILE"] = o.Link, o.Code, file.Name()
 
-	log, err := os.OpenFile(filepath.Join(t.dir, "open.log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	log, err := os.OpenFile(filepath.Join(op.dir, "open.log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return o, err
 	}
@@ -195,11 +202,11 @@ func (t *trial) openCopy(ctx context.Context, a ledger.Attempt, variables map[st
 	if err = errors.Join(err, log.Close()); err != nil {
 		return o, err
 	}
-	limit := min(t.tester.File.Within, longestOpen)
+	limit := min(op.plan.File.Within, longestOpen)
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	o.From = evidence.Now()
-	end, err := t.RunWith(limited, "open", t.tester.File.Open, variables)
+	end, err := op.system.RunWith(limited, "open", op.plan.File.Open, variables)
 	switch o.To = evidence.Now(); {
 	case err != nil && (limited.Err() == nil || ctx.Err() != nil):
 		return o, err
@@ -214,54 +221,17 @@ func (t *trial) openCopy(ctx context.Context, a ledger.Attempt, variables map[st
 	return o, nil
 }
 
-// openHeading begins the output of each try in open.log.
-const openHeading = "--- mailproof opens "
-
-// probe lets the emails of a run without a fault grow old, and opens one at each age.
-func (t *trial) probe(ctx context.Context, probes []facts.Probe) error {
-	if err := t.readExpect(ctx); err != nil {
-		return err
-	}
-	t.await(ctx, t.tester.File.Within, func() bool { return t.missing() == 0 })
-	m := t.tester.Model
-	dwell, ahead := pace.DwellOf(m), time.Duration(0)
-	for _, p := range probes {
-		a, age, ok := m.Sample(t.snapshot(), p)
-		if !ok {
-			continue
-		}
-		t.tester.Progress("checks whether an email works after " + judge.About(p.Age) + " without a fault")
-		pause := p.Real - (age - ahead)
-		if p.Real < p.Age {
-			pause = max(pause, dwell)
-			if more := (p.Age - age - pause).Truncate(time.Second); more > 0 {
-				ahead, age = ahead+more, age+more
-				if err := t.step(m.Delay + ahead); err != nil {
-					return err
-				}
-			}
-		}
-		if !sleep.For(ctx, max(pause, p.Age-age)) {
-			break
-		}
-		if err := t.openEach(ctx, [][]ledger.Attempt{{a}}); err != nil {
-			return err
-		}
-	}
-	return context.Cause(ctx)
-}
-
 // keepForSpoiling takes one email of each kind from those that are due, if another of that kind is left. It is never
 // opened as it is: a one-time link would then fail anyway, and a check of the customer's state would succeed anyway.
-func (o *opener) keepForSpoiling(m *facts.Model, due [][]ledger.Attempt) (rest [][]ledger.Attempt) {
+func (op *opener) keepForSpoiling(m *facts.Model, due [][]ledger.Attempt) (rest [][]ledger.Attempt) {
 	for i, copies := range due {
 		a := copies[0]
 		sameKind := func(b ledger.Attempt) bool { return m.OneKind(a.Subject, b.Subject) }
 		hasTwin := slices.ContainsFunc(due[i+1:], func(other []ledger.Attempt) bool { return sameKind(other[0]) })
-		if hasTwin && !slices.ContainsFunc(o.kept, sameKind) {
-			o.kept = append(o.kept, a)
+		if hasTwin && !slices.ContainsFunc(op.kept, sameKind) {
+			op.kept = append(op.kept, a)
 		}
-		if !slices.ContainsFunc(o.kept, func(b ledger.Attempt) bool { return a.ID == b.ID }) {
+		if !slices.ContainsFunc(op.kept, func(b ledger.Attempt) bool { return a.ID == b.ID }) {
 			rest = append(rest, copies)
 		}
 	}
@@ -269,14 +239,14 @@ func (o *opener) keepForSpoiling(m *facts.Model, due [][]ledger.Attempt) (rest [
 }
 
 // openSpoiled shows whether open can fail. It comes last in its run, so a lock-out after a wrong code harms nothing.
-func (t *trial) openSpoiled(ctx context.Context, m *facts.Model, r *facts.Record) (tries []record.Open, err error) {
-	for _, a := range t.opener.kept {
-		wrong := t.opener.inbox.Spoil(a.ID)
+func (op *opener) openSpoiled(ctx context.Context, m *facts.Model, r *facts.Record) (tries []record.Open, err error) {
+	for _, a := range op.kept {
+		wrong := op.inbox.Spoil(a.ID)
 		if len(wrong) == 0 || !m.IsUsable(a.Subject) {
 			continue
 		}
-		t.tester.Progress("checks that open fails with a wrong link or code")
-		o, err := t.openCopy(ctx, a, t.customerOf(r, a), wrong)
+		op.plan.Progress("checks that open fails with a wrong link or code")
+		o, err := op.openCopy(ctx, a, op.customerOf(r, a), wrong)
 		if err != nil {
 			return nil, cmp.Or(context.Cause(ctx), application.OfHarness(err))
 		}
@@ -284,3 +254,6 @@ func (t *trial) openSpoiled(ctx context.Context, m *facts.Model, r *facts.Record
 	}
 	return tries, nil
 }
+
+// openHeading begins the output of each try in open.log.
+const openHeading = "--- mailproof opens "

@@ -4,50 +4,38 @@ import (
 	"context"
 	"slices"
 
+	"mailproof/apptest/application"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
-	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
 )
 
-// With returning: yes, the customer of each broken step orders again. That finds a mark which the step has left behind,
-// and which silences only this customer.
-
-// customersOfSteps lists those who are to order again.
-func (t *trial) customersOfSteps() (customers []string) {
-	r := t.snapshot()
-	if !yes(t.tester.File.Returning) || r.Schedule != nil || faults.Of(r.Fault).Family != faults.FamilySteps {
-		return nil
-	}
-	for _, c := range r.AllCases() {
-		if c.Untried == "" && !c.Idle() && len(c.Customers) > 0 {
-			customers = append(customers, c.Customers[0])
-		}
-	}
-	return customers
+// returns lets the customer of each broken step order again, if the file has returning: yes. That finds a mark which
+// the step has left behind, and which silences only this customer.
+type returns struct {
+	plan      *Plan
+	rec       *recorder
+	effect    *effect
+	arrivals  *arrivals
+	queries   *queries
+	customers *customers
 }
 
-// keepOrdersForReturns leaves a number for each of their orders. One usual order must still follow those that are placed.
-func (t *trial) keepOrdersForReturns(placed int) {
-	left := t.tester.Supply.Max - len(t.customersOfSteps())
-	t.recovery.usual = min(t.recovery.usual, max(left, placed+1))
-}
-
-// returnAfterSteps places the second orders. A customer who still waits for an email places none, because that order
+// run places the second orders. A customer who still waits for an email places none, because that order
 // might be what brings the email.
-func (t *trial) returnAfterSteps(ctx context.Context) error {
-	customers := t.customersOfSteps()
-	if len(customers) == 0 || t.run.skipped != nil {
+func (re *returns) run(ctx context.Context) error {
+	customers := customersOfSteps(re.plan.File, re.rec.snapshot())
+	if len(customers) == 0 || re.effect.skipped != nil {
 		return nil
 	}
-	t.tester.Progress("the customers of the broken steps order again")
+	re.plan.Progress("the customers of the broken steps order again")
 	var left []string
-	resumed := t.awaitResumption(ctx)
-	t.awaitStragglers(ctx)
+	resumed := re.arrivals.awaitResumption(ctx)
+	re.arrivals.awaitStragglers(ctx)
 	sleep.For(ctx, jobEnds)
-	void, err := t.voidOrders(ctx)
+	void, err := re.voidOrders(ctx)
 	if err != nil {
 		return err
 	}
@@ -56,45 +44,58 @@ func (t *trial) returnAfterSteps(ctx context.Context) error {
 		if slices.Contains(void, customer) {
 			when = record.AfterVoidStep
 		}
-		settled := when == record.AfterVoidStep || t.rightlyServed(customer)
-		if !resumed || !settled || !t.answers(ctx) || !t.placeReturn(ctx, customer, when) {
+		settled := when == record.AfterVoidStep || re.rightlyServed(customer)
+		if !resumed || !settled || !re.customers.answers(ctx) || !re.place(ctx, customer, when) {
 			left = append(left, customer)
 		}
 	}
 	if len(left) > 0 {
-		t.run.addRemark(judge.Some(left) + " did not order again: an email had not arrived yet, or no order was left.")
+		re.effect.addRemark(judge.Some(left) + " did not order again: an email had not arrived yet, or no order was left.")
 	}
 	return nil
 }
 
 // rightlyServed reports whether a customer has the emails, and should have them. A second order would hide an email
 // that expect does not list.
-func (t *trial) rightlyServed(customer string) bool {
-	listed := t.tester.File.Expect == "" || t.snapshot().ExpectLists(customer)
-	return listed && shoppers{t}.Served(customer)
+func (re *returns) rightlyServed(customer string) bool {
+	listed := re.plan.File.Expect == "" || re.rec.snapshot().ExpectLists(customer)
+	return listed && re.customers.Served(customer)
 }
 
 // voidOrders lists the customers whose order has failed, and who neither have an email nor are owed one.
-func (t *trial) voidOrders(ctx context.Context) ([]string, error) {
-	if err := t.readExpect(ctx); err != nil {
+func (re *returns) voidOrders(ctx context.Context) ([]string, error) {
+	if err := re.queries.readExpect(ctx); err != nil {
 		return nil, err
 	}
-	r := t.tester.Model.Read(t.snapshot())
+	r := re.plan.Model.Read(re.rec.snapshot())
 	return facts.Filter(r.Unconfirmed(r.Record), func(customer string) bool {
 		mayBeOwed := r.ExpectLists(customer) || slices.Contains(r.HalfDone(), customer)
 		return !mayBeOwed && len(r.AttemptsTo[customer]) == 0
 	}), nil
 }
 
-// placeReturn gives a customer's second order the number of one who has not ordered. It is false if none is left.
-func (t *trial) placeReturn(ctx context.Context, customer string, when record.Occasion) bool {
-	for n := t.recovery.next; n <= t.tester.Supply.Max; n++ {
-		if unused := t.tester.File.Address(n); t.tester.Model.IsCustomer(unused) {
-			t.recovery.next = n + 1
-			t.placeAgain(ctx, record.Repeat{Order: record.Order{Email: customer}, When: when, InPlaceOf: unused})
-			t.update(func(r *facts.Record) { r.Ordered = evidence.Now() })
+// place gives a customer's second order the number of one who has not ordered. It is false if none is left.
+func (re *returns) place(ctx context.Context, customer string, when record.Occasion) bool {
+	for n := re.customers.next; n <= re.plan.Supply.Max; n++ {
+		if unused := re.plan.File.Address(n); re.plan.Model.IsCustomer(unused) {
+			re.customers.next = n + 1
+			re.customers.placeAgain(ctx, record.Repeat{Order: record.Order{Email: customer}, When: when, InPlaceOf: unused})
+			re.rec.noteOrdered()
 			return true
 		}
 	}
 	return false
+}
+
+// customersOfSteps lists those who are to order again.
+func customersOfSteps(file application.File, r *facts.Record) (customers []string) {
+	if !yes(file.Returning) || r.Schedule != nil || faults.Of(r.Fault).Family != faults.FamilySteps {
+		return nil
+	}
+	for _, c := range r.AllCases() {
+		if c.Untried == "" && !c.Idle() && len(c.Customers) > 0 {
+			customers = append(customers, c.Customers[0])
+		}
+	}
+	return customers
 }
