@@ -100,7 +100,7 @@ func TestLongContainersAndTheirCommandsLeaveTheMachineAlone(t *testing.T) {
 	defer func() { require.NoError(t, m.Close(context.Background())) }()
 	s, err := m.Start(t.Context(), f, "run", t.TempDir(), 1, 1)
 	require.NoError(t, err)
-	got, err := s.Output(t.Context(), `docker compose exec -T web cat /shop/settings
+	got, err := s.Shell.Output(t.Context(), `docker compose exec -T web cat /shop/settings
 		gateway=$(docker network inspect --format '{{(index .IPAM.Config 0).Gateway}}' $COMPOSE_PROJECT_NAME)
 		connect() { python3 -c 'import socket, sys; socket.create_connection(sys.argv[1:3], 5)' $1 $2 2>/dev/null && echo command reaches $3; }
 		connectInside() { docker compose exec -T web nc -w 5 $1 $2 -e true 2>/dev/null && echo container reaches $3; }

@@ -5,6 +5,7 @@ package application
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/procfs"
 
@@ -12,7 +13,7 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// Activity is what a process did from the call of [System.WatchActivity] on.
+// Activity is what a process did from the call of [ActivityMonitor.Start] on.
 type Activity struct {
 	Process string `json:"process"`
 	From    int64  `json:"from"` // monotonic ns
@@ -29,25 +30,33 @@ const maxActivityRequests, maxActivityOwners = 4, 4096
 
 // activityLog collects the activities of all processes.
 type activityLog struct {
-	system  *System
-	from    int64
-	wakeups map[string]uint64 // at the beginning
+	supervisor *Supervisor
+	from       int64
+	wakeups    map[string]uint64 // at the beginning
 
 	mu       sync.Mutex
 	owners   map[wire.Conn]*Process
 	requests map[string][]string
 }
 
-// WatchActivity begins to note what each process does, and forgets what was noted before. That slows each new
+// ActivityMonitor shows what each process does while a missing email is awaited.
+type ActivityMonitor struct {
+	proxies    *Proxies
+	supervisor *Supervisor
+
+	log atomic.Pointer[activityLog] // nil before Start
+}
+
+// Start begins to note what each process does, and forgets what was noted before. That slows each new
 // connection to a service a little, so it is meant for the time in which a missing email is awaited.
-func (s *System) WatchActivity() {
+func (a *ActivityMonitor) Start() {
 	log := &activityLog{
-		system: s, from: evidence.Now(), wakeups: s.wakeupsByProcess(),
+		supervisor: a.supervisor, from: evidence.Now(), wakeups: a.supervisor.wakeupsByProcess(),
 		owners: map[wire.Conn]*Process{}, requests: map[string][]string{},
 	}
-	s.activity.Store(log)
-	if s.watch != nil {
-		s.watch.activity.Store(log)
+	a.log.Store(log)
+	if a.proxies != nil {
+		a.proxies.activity.Store(log)
 	}
 }
 
@@ -63,7 +72,7 @@ func (l *activityLog) note(step wire.Step) {
 		if len(l.owners) >= maxActivityOwners {
 			clear(l.owners)
 		}
-		p, _ = l.system.Owner(step.Conn.Client.String())
+		p, _ = l.supervisor.Owner(step.Conn.Client.String())
 		l.owners[step.Conn] = p
 	}
 	if p == nil {
@@ -74,27 +83,27 @@ func (l *activityLog) note(step wire.Step) {
 	}
 }
 
-// Activities has one for each process, and none before [System.WatchActivity].
-func (s *System) Activities() (all []Activity) {
-	log := s.activity.Load()
+// Activities has one for each process, and none before [ActivityMonitor.Start].
+func (a *ActivityMonitor) Activities() (all []Activity) {
+	log := a.log.Load()
 	if log == nil {
 		return nil
 	}
-	wakeups := s.wakeupsByProcess()
+	wakeups := a.supervisor.wakeupsByProcess()
 	log.mu.Lock()
 	defer log.mu.Unlock()
-	for _, p := range s.Processes() {
+	for _, p := range a.supervisor.Processes() {
 		life := p.current()
 		all = append(all, Activity{
-			Process: p.name, From: log.from, Requests: slices.Clone(log.requests[p.name]), Proxied: s.watch != nil,
+			Process: p.name, From: log.from, Requests: slices.Clone(log.requests[p.name]), Proxied: a.proxies != nil,
 			Running: life != nil && life.Running(), Asleep: wakeups[p.name] != 0 && wakeups[p.name] == log.wakeups[p.name],
 		})
 	}
 	return all
 }
 
-// wakeupsByProcess is [System.Wakeups] for each process that runs.
-func (s *System) wakeupsByProcess() map[string]uint64 {
+// wakeupsByProcess is [Supervisor.Wakeups] for each process that runs.
+func (s *Supervisor) wakeupsByProcess() map[string]uint64 {
 	all := map[string]uint64{}
 	for _, p := range s.Processes() {
 		if life := p.current(); life != nil && life.Running() {
@@ -114,4 +123,35 @@ func wakeupsOf(pid int) (n uint64) {
 		}
 	}
 	return n
+}
+
+// Wakeups is a number that changes whenever a program of the processes wakes up, starts or ends. One
+// that sleeps has not looked at its clock.
+func (s *Supervisor) Wakeups() (n uint64) {
+	for _, p := range s.programs() {
+		n += wakeupsOf(p.PID)
+	}
+	return n
+}
+
+// programs lists the running processes and their descendants, as far as /proc tells.
+func (s *Supervisor) programs() (found []procfs.Proc) {
+	all, _ := procfs.AllProcs()
+	children, own := map[int][]procfs.Proc{}, map[int]bool{}
+	for _, p := range s.Processes() {
+		if life := p.current(); life != nil && life.Running() {
+			own[life.PID()] = true
+		}
+	}
+	for _, p := range all {
+		if own[p.PID] {
+			found = append(found, p)
+		} else if stat, err := p.Stat(); err == nil {
+			children[stat.PPID] = append(children[stat.PPID], p)
+		}
+	}
+	for i := 0; i < len(found); i++ {
+		found = append(found, children[found[i].PID]...)
+	}
+	return found
 }

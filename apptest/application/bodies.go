@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// maxBodyBytes bounds the emails that [System.Body] can return, all together.
+// maxBodyBytes bounds the emails that [Mail.Body] can return, all together.
 const maxBodyBytes = 64 << 20
 
 // bodies are the latest emails that the mail servers have read, by their hash. The zero value is empty.
@@ -32,12 +32,4 @@ func (b *bodies) add(hash string, email []byte) {
 		b.size -= len(b.byHash[b.order[0]])
 		delete(b.byHash, b.order[0])
 	}
-}
-
-// Body returns a recent email by the BodyHash of its attempt, also one that the mail server did not store.
-func (s *System) Body(hash string) ([]byte, bool) {
-	s.bodies.mu.Lock()
-	defer s.bodies.mu.Unlock()
-	email, kept := s.bodies.byHash[hash]
-	return email, kept
 }

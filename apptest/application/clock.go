@@ -144,7 +144,7 @@ var helpers = []string{"sh", "dash", "bash", "busybox", "sleep", "env", "flock",
 // Followers looks at the programs that the processes run at this moment, and says for each name
 // whether it has the clock. Go programs ask the kernel themselves; static programs, and those whose
 // parent has cleared the environment, have not loaded the library.
-func (c *Clock) Followers(s *System) map[string]bool {
+func (c *Clock) Followers(s *Supervisor) map[string]bool {
 	found := map[string]bool{}
 	if c == nil {
 		return found
@@ -182,35 +182,4 @@ func (c *Clock) followedBy(p procfs.Proc) (follows, known bool) {
 	// The dynamic loader maps the libraries of LD_PRELOAD before libc.
 	loading := has("/ld-linux") && !has("/libc.so")
 	return has(c.library()), !loading
-}
-
-// Wakeups is a number that changes whenever a program of the processes wakes up, starts or ends. One
-// that sleeps has not looked at its clock.
-func (s *System) Wakeups() (n uint64) {
-	for _, p := range s.programs() {
-		n += wakeupsOf(p.PID)
-	}
-	return n
-}
-
-// programs lists the running processes and their descendants, as far as /proc tells.
-func (s *System) programs() (found []procfs.Proc) {
-	all, _ := procfs.AllProcs()
-	children, own := map[int][]procfs.Proc{}, map[int]bool{}
-	for _, p := range s.Processes() {
-		if life := p.current(); life != nil && life.Running() {
-			own[life.PID()] = true
-		}
-	}
-	for _, p := range all {
-		if own[p.PID] {
-			found = append(found, p)
-		} else if stat, err := p.Stat(); err == nil {
-			children[stat.PPID] = append(children[stat.PPID], p)
-		}
-	}
-	for i := 0; i < len(found); i++ {
-		found = append(found, children[found[i].PID]...)
-	}
-	return found
 }

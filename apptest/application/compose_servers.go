@@ -67,25 +67,6 @@ func recognise(image string, commands [][]string) wire.Protocol {
 	return ""
 }
 
-// noteRoles remembers what the containers have turned out to be. One that only runs a server's
-// client, such as a migration in the image of Postgres, has no port.
-func (s *System) noteRoles() {
-	for _, p := range s.Processes() {
-		c, ok := p.current().(*container)
-		if !ok || len(s.machine.roles[p.service].ports) > 0 {
-			continue
-		}
-		r := role{ports: fixed(c.listening(false))}
-		if len(r.ports) > 0 {
-			r.protocol = recognise(p.Run, c.commands())
-		}
-		if r.protocol == "" {
-			r.ports = fixed(c.listening(true))
-		}
-		s.machine.roles[p.service] = r
-	}
-}
-
 // Servers names the services of the compose file that earlier runs have shown to be a database or
 // a queue. One that sends emails is the application, whatever else it holds.
 func (m *Machine) Servers() []string {

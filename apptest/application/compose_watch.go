@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,7 +28,8 @@ import (
 type server struct {
 	*Process
 	role
-	front *front
+	project *Project
+	front   *front
 }
 
 func (v server) container() *container { return v.current().(*container) }
@@ -37,19 +37,19 @@ func (v server) container() *container { return v.current().(*container) }
 // startServers starts the databases and queues before the other containers, and writes a project in
 // which the others find a proxy under each of their names. One that cannot have a proxy is still
 // restarted and paused.
-func (s *System) startServers(ctx context.Context) error {
-	names := s.machine.Servers()
+func (pr *Project) startServers(ctx context.Context) error {
+	names := pr.machine.Servers()
 	if len(names) == 0 {
 		return nil
 	}
-	if err := s.up(ctx, strings.Join(names, " ")); err != nil {
+	if err := pr.up(ctx, strings.Join(names, " ")); err != nil {
 		return err
 	}
 	proxies := map[string]string{}
 	for _, name := range names {
-		copies := slices.DeleteFunc(s.Processes(), func(p *Process) bool { return p.service != name })
+		copies := slices.DeleteFunc(pr.supervisor.Processes(), func(p *Process) bool { return p.service != name })
 		for _, p := range copies {
-			v := server{p, s.machine.roles[name], new(front)}
+			v := server{Process: p, role: pr.machine.roles[name], project: pr, front: new(front)}
 			service := Service{Name: name, Kill: v.kill, Restart: v.restart, Pause: v.pause, Resume: v.resume, front: v.front}
 			if len(copies) > 1 {
 				service.Name, v.front.around = p.name, func() string { return "a service with several containers gets no proxy" }
@@ -58,10 +58,10 @@ func (s *System) startServers(ctx context.Context) error {
 			} else {
 				proxies[name], v.front.around = address, v.around
 			}
-			s.watch.services = append(s.watch.services, service)
+			pr.proxies.services = append(pr.proxies.services, service)
 		}
 	}
-	file := filepath.Join(s.project, "compose.json")
+	file := filepath.Join(pr.folder, "compose.json")
 	config, err := os.ReadFile(file)
 	if err == nil {
 		config, err = throughProxies(config, names, proxies)
@@ -119,7 +119,7 @@ func namesOf(name string, service, client object) []string {
 // startProxies returns their address. Each port opens when the server's own does, so that a
 // container which waits for the port waits as long as without a proxy.
 func (v server) startProxies(ctx context.Context) (string, error) {
-	in, address, err := v.system.startStandIn(ctx, "proxy."+v.service)
+	in, address, err := v.project.startStandIn(ctx, "proxy."+v.service)
 	if err != nil {
 		return "", err
 	}
@@ -153,7 +153,7 @@ func (v server) startProxy(in *standin.StandIn, port uint16) error {
 	if err != nil {
 		return err
 	}
-	m := v.system.machine
+	m := v.project.machine
 	c := wire.Config{
 		Protocol: v.protocol, Listener: listener, Server: net.JoinHostPort(v.service, strconv.Itoa(int(port))),
 		Dial: func(ctx context.Context) (net.Conn, error) { return v.dial(ctx, port) },
@@ -163,7 +163,7 @@ func (v server) startProxy(in *standin.StandIn, port uint16) error {
 	if port == mysqlXPort {
 		c.Protocol = wire.Other
 	}
-	if _, err = v.system.watch.startProxy(v.front, c); err != nil {
+	if _, err = v.project.proxies.startProxy(v.front, c); err != nil {
 		_ = listener.Close() // the first error says more
 	}
 	return err
@@ -178,32 +178,12 @@ func (v server) dial(ctx context.Context, port uint16) (net.Conn, error) {
 	return proxybase.Dial(ctx, net.JoinHostPort(c.address, strconv.Itoa(int(port))))
 }
 
-// startStandIn starts a container whose ports belong to this process, and returns its address. more are options of "docker run".
-func (s *System) startStandIn(ctx context.Context, name string, more ...string) (in *standin.StandIn, address string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	project := filepath.Base(s.project)
-	in, err = standin.Start(ctx, filepath.Join(s.project, "socket"), func(options []string, command string) (err error) {
-		options = append(options, more...)
-		for i, option := range options {
-			options[i] = "'" + strings.ReplaceAll(option, "'", `'\''`) + "'"
-		}
-		address, err = s.ownOutput(ctx, fmt.Sprintf(`set -e
-docker image inspect %[1]s >/dev/null 2>&1 || head -c 1024 /dev/zero | docker import - %[1]s >/dev/null
-id=$(docker run --detach --name %[1]s.%[5]s --network %[1]s --label mailproof.project=%[1]s %[2]s %[1]s %[3]s)
-[ "$(docker inspect --format '{{.State.Running}}' $id)" = true ] || { docker logs $id >&2; exit 1; }
-docker inspect --format '%[4]s' $id`, project, strings.Join(options, " "), command, addressFormat, name))
-		return err
-	})
-	return in, address, err
-}
-
 // around says which container reaches the server without its proxy, "" if none is seen to.
 func (v server) around() string {
 	own := v.container()
-	for _, p := range v.system.Processes() {
+	for _, p := range v.project.supervisor.Processes() {
 		c, ok := p.current().(*container)
-		if !ok || v.system.machine.roles[p.service].protocol == v.protocol && slices.Contains(v.system.machine.Servers(), p.service) {
+		if !ok || v.project.machine.roles[p.service].protocol == v.protocol && slices.Contains(v.project.machine.Servers(), p.service) {
 			continue // itself, a replica, or a pooler with a proxy of its own
 		}
 		if c.talksTo(own.address) || own.talksTo(c.address) {
@@ -217,14 +197,14 @@ func (v server) pause(ctx context.Context) error  { return v.container().Pause(c
 func (v server) resume(ctx context.Context) error { return v.container().Resume(ctx) }
 
 func (v server) kill(ctx context.Context) error {
-	v.system.watch.keptDown.Store(v.name, true)
+	v.project.proxies.keptDown.Store(v.name, true)
 	return v.container().Kill(ctx)
 }
 
 // restart lets [Process.supervise] start the container.
 func (v server) restart(ctx context.Context) error {
-	v.system.watch.keptDown.Delete(v.name)
-	ctx, cancel := context.WithTimeout(ctx, max(2*readyTimeout, v.system.file.StartTimeout))
+	v.project.proxies.keptDown.Delete(v.name)
+	ctx, cancel := context.WithTimeout(ctx, max(2*readyTimeout, v.project.file.StartTimeout))
 	defer cancel()
 	if err := await(ctx, func() bool { return v.container().isBack(v.ports) && !v.recovering(ctx) }); err != nil {
 		return fmt.Errorf("%s does not respond after it was killed and started again: %w. If it needs longer, raise start-timeout in mailproof.yaml\n%s", v.name, err, v.container().LogTail())
@@ -258,15 +238,4 @@ func (v server) recovering(ctx context.Context) bool {
 		return strings.HasPrefix(string(reply), "-LOADING")
 	}
 	return false
-}
-
-// KillOneOff kills the container at an address if "docker compose run" has started it. The end of
-// that command would leave it running.
-func (s *System) KillOneOff(ctx context.Context, address netip.Addr) error {
-	if s.project == "" {
-		return nil
-	}
-	_, err := s.ownOutput(ctx, fmt.Sprintf(`docker ps --quiet --filter label=com.docker.compose.project=$COMPOSE_PROJECT_NAME --filter label=com.docker.compose.oneoff=True |
-while read -r id; do [ "$(docker inspect --format '%s' $id)" != '%s ' ] || docker kill $id; done`, addressFormat, address))
-	return err
 }

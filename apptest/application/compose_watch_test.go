@@ -42,14 +42,14 @@ func TestContainersReachTheirServersThroughProxies(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close(ctx)) }()
 	redis := func(arguments string) string {
-		out, _ := s.Output(ctx, "docker compose exec -T web redis-cli -h "+arguments) // nothing after an error
+		out, _ := s.Shell.Output(ctx, "docker compose exec -T web redis-cli -h "+arguments) // nothing after an error
 		return out
 	}
 	var taker atomic.Pointer[Process]
-	s.Watch(wire.Hooks{Before: func(ctx context.Context, step wire.Step) wire.Action {
-		p, _ := s.Owner(step.Conn.Client.String())
+	s.Proxies.Watch(wire.Hooks{Before: func(ctx context.Context, step wire.Step) wire.Action {
+		p, _ := s.Supervisor.Owner(step.Conn.Client.String())
 		if taker.Store(p); p == nil {
-			require.NoError(t, s.KillOneOff(ctx, step.Conn.Client.Addr()))
+			require.NoError(t, s.Project.KillOneOff(ctx, step.Conn.Client.Addr()))
 			return wire.Cut
 		}
 		return wire.Pass
@@ -57,14 +57,14 @@ func TestContainersReachTheirServersThroughProxies(t *testing.T) {
 	require.Equal(t, "1", redis("queue lpush jobs a"))
 	require.Equal(t, "web-1", taker.Load().Name())
 	require.Equal(t, "PONG", redis("$COMPOSE_PROJECT_NAME-hidden-1 ping"))
-	uncut, queue := map[string]string{}, s.Services()[3]
-	for _, service := range s.Services() {
+	uncut, queue := map[string]string{}, s.Proxies.Services()[3]
+	for _, service := range s.Proxies.Services() {
 		uncut[service.Name] = service.Uncut()
 	}
 	const several = "a service with several containers gets no proxy"
 	require.Equal(t, map[string]string{"queue": "", "hidden": "web-1 connects to it without the proxy", "many-1": several, "many-2": several}, uncut)
 
-	ending, err := s.RunWith(ctx, "order", "docker compose run -T --rm web redis-cli -h queue lpush jobs b", nil)
+	ending, err := s.Shell.RunWith(ctx, "order", "docker compose run -T --rm web redis-cli -h queue lpush jobs b", nil)
 	require.NoError(t, err)
 	require.Equal(t, 128+9, ending.Status, "a one-off container is killed: %s", ending.Said)
 

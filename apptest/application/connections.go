@@ -3,7 +3,6 @@
 package application
 
 import (
-	"slices"
 	"sync"
 
 	"mailproof/fakes/ledger"
@@ -26,8 +25,10 @@ type Connection struct {
 	Lines []ledger.Line `json:"lines,omitempty"`
 }
 
-// connectionLog has the first connections of a run. The zero value is empty.
+// connectionLog has the first connections of a run.
 type connectionLog struct {
+	supervisor *Supervisor // finds their senders
+
 	mu        sync.Mutex
 	all       []*Connection
 	bySession map[int64]*Connection
@@ -36,10 +37,9 @@ type connectionLog struct {
 
 // noteLine adds to the dialogue of a connection. A new one waits while its sender is looked for, which may be gone
 // a moment later.
-func (s *System) noteLine(session int64, line ledger.Line) {
-	log := &s.connections
+func (log *connectionLog) noteLine(session int64, line ledger.Line) {
 	if line.Kind == ledger.LineOpened {
-		s.noteConnection(session, line.Text)
+		log.noteConnection(session, line.Text)
 		line.Text = ""
 	}
 	log.mu.Lock()
@@ -50,20 +50,19 @@ func (s *System) noteLine(session int64, line ledger.Line) {
 	}
 }
 
-func (s *System) noteConnection(session int64, peer string) {
-	log := &s.connections
+func (log *connectionLog) noteConnection(session int64, peer string) {
 	log.mu.Lock()
 	full := len(log.all) >= maxConnections
 	log.mu.Unlock()
 	if full {
 		return
 	}
-	p, child := s.Owner(peer)
+	p, child := log.supervisor.Owner(peer)
 	c := &Connection{Session: session, Child: pidInRun(child)}
 	if p != nil {
 		c.Process = p.Name()
 	} else {
-		c.Command = !s.HungUp(peer)
+		c.Command = !log.supervisor.HungUp(peer)
 	}
 	log.mu.Lock()
 	defer log.mu.Unlock()
@@ -72,16 +71,4 @@ func (s *System) noteConnection(session int64, peer string) {
 	}
 	log.bySession[session] = c
 	log.all = append(log.all, c)
-}
-
-// Connections lists the first of a run, with their senders and their dialogues.
-func (s *System) Connections() (all []Connection) {
-	s.connections.mu.Lock()
-	defer s.connections.mu.Unlock()
-	for _, c := range s.connections.all {
-		copied := *c
-		copied.Lines = slices.Clone(c.Lines)
-		all = append(all, copied)
-	}
-	return all
 }

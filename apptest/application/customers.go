@@ -17,7 +17,7 @@ const (
 	customerName = "customer%d@"
 	// usualDomain is reserved for examples. Resend refuses example.com itself, and some validators .test.
 	usualDomain = "mail.example.com"
-	// SMS begins the subject of a text message in [System.Ledger].
+	// SMS begins the subject of a text message in [Mail.Ledger].
 	SMS = "SMS: "
 )
 
@@ -56,30 +56,10 @@ func (f File) Customer(recipient string) string {
 	return recipient
 }
 
-// Customer is [File.Customer].
-func (s *System) Customer(recipient string) string { return s.file.Customer(recipient) }
-
-// Addressee is whom the application has named in a row of [System.Ledger].
+// Addressee is whom the application has named in a row of [Mail.Ledger].
 func Addressee(a ledger.Attempt) string {
 	if n := Number(a.Recipient); n > 0 && a.Transport == "twilio" {
 		return Phone(n)
 	}
 	return a.Recipient
-}
-
-// Ledger has the rows of all fakes, each as [System.Shown] returns it.
-func (s *System) Ledger() []ledger.Attempt {
-	rows := slices.Concat(s.SMTP.Ledger(), s.Resend.Ledger())
-	for i := range rows {
-		rows[i] = s.Shown(rows[i])
-	}
-	return rows
-}
-
-// Shown makes a text message one more message of its customer, which cannot be taken for an email.
-func (s *System) Shown(a ledger.Attempt) ledger.Attempt {
-	if a.Transport == "twilio" && a.Recipient != "" {
-		a.Recipient, a.Subject = s.file.Customer(a.Recipient), SMS+a.Subject
-	}
-	return a
 }

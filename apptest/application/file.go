@@ -39,7 +39,7 @@ type File struct {
 	WithinWritten bool `yaml:"-"`
 	// RealTime says that no [Clock] is wanted, also where libfaketime is installed.
 	RealTime bool `yaml:"-"`
-	// Plain is learned from a run without a fault: see [System.Plainer].
+	// Plain is learned from a run without a fault: see [Diagnosis.Plainer].
 	Plain Plain `yaml:"-"`
 
 	// Compose names the compose files whose services are the application, as $COMPOSE_FILE does.

@@ -4,8 +4,6 @@ package application
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"os"
@@ -14,10 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
-	"mailproof/apptest/application/internal/dns"
-	"mailproof/apptest/application/internal/trust"
 	"mailproof/fakes/providers"
 )
 
@@ -48,40 +42,6 @@ func addressOf(host string) (netip.Addr, bool) {
 	return netip.MustParseAddr(providersAt), api || host == "api.resend.com" || smtpHosts.MatchString(host)
 }
 
-// redirectHosts makes every resolver of the test ask its own name server. Like [System.redirect], it only mounts.
-func (s *System) redirectHosts() (err error) {
-	if !s.file.hasHostNames() {
-		return nil
-	}
-	server := providersAt
-	if _, err := os.Lstat("/etc/resolv.conf"); err != nil {
-		server = "127.0.0.1" // resolvers ask there without the file
-	}
-	if s.names, err = dns.Start(server+":53", addressOf); err != nil {
-		return fmt.Errorf("start the test's name server: %w", err)
-	}
-	// systemd-resolved and nscd answer from the machine's network, through socket files.
-	sources, _ := os.ReadFile("/etc/nsswitch.conf")
-	own := "hosts: files dns"
-	if strings.Contains(hostsLine.FindString(string(sources)), "myhostname") {
-		own = "hosts: files myhostname dns"
-	}
-	hosts, _ := os.ReadFile("/etc/hosts")
-	for path, text := range map[string]string{
-		"/etc/resolv.conf":     "nameserver " + server + "\n",
-		"/etc/nsswitch.conf":   hostsLine.ReplaceAllString(string(sources), own),
-		"/etc/hosts":           withoutProviders(string(hosts)),
-		"/var/run/nscd/socket": "",
-	} {
-		file := filepath.Join(s.scratch, filepath.Base(path))
-		err = errors.Join(err, os.WriteFile(file, []byte(text), 0o644), os.Chmod(file, 0o644), s.cover(path, file))
-	}
-	if err != nil {
-		return fmt.Errorf("lead the providers' host names to the fake: %w", err)
-	}
-	return nil
-}
-
 // withoutProviders leaves their names out of a hosts file: a developer may have blocked them there.
 func withoutProviders(hosts string) string {
 	var kept strings.Builder
@@ -93,25 +53,6 @@ func withoutProviders(hosts string) string {
 		}
 	}
 	return kept.String()
-}
-
-// coverLibraries shows the run's certificates in place of those that libraries bring along.
-func (s *System) coverLibraries() error {
-	if s.scratch == "" {
-		return nil
-	}
-	for _, path := range trust.OfLibraries(s.file.Dir, s.file.prefixes()...) {
-		if inside, ok := below(s.file.Dir, path); ok {
-			path = filepath.Join(s.folder, inside)
-		}
-		if _, err := os.Stat(path); err != nil {
-			continue // below a mount in the application's folder, which the commands do not see
-		}
-		if err := s.mount(filepath.Join(s.certificates, trust.Bundle), path, "", unix.MS_BIND, ""); err != nil {
-			return fmt.Errorf("let a library trust the fakes: %w", err)
-		}
-	}
-	return nil
 }
 
 // texts are the file's commands and the values of its variables.

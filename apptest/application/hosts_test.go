@@ -38,20 +38,20 @@ func TestProvidersHostNamesLeadToTheFake(t *testing.T) {
 	defer end()
 
 	for i, line := range []string{"email.mx-central-1.amazonaws.com", "email-fips.us-east-1.amazonaws.com " + certifi, "email.eu-west-1.api.aws " + excon} {
-		require.NoError(t, s.Run(t.Context(), "order", "python3 post.py "+line))
-		require.EqualValues(t, i+1, s.Resend.Totals().Stored, line)
+		require.NoError(t, s.Shell.Run(t.Context(), "order", "python3 post.py "+line))
+		require.EqualValues(t, i+1, s.Mail.Resend.Totals().Stored, line)
 	}
-	require.NoError(t, s.Run(t.Context(), "order", "python3 send.py starttls smtp.sendgrid.net 587 ann@shop.test"))
-	require.NoError(t, s.Run(t.Context(), "order", `test "$AWS_EC2_METADATA_DISABLED $AWS_SECRET_ACCESS_KEY" = "true mailproof-dummy"`))
+	require.NoError(t, s.Shell.Run(t.Context(), "order", "python3 send.py starttls smtp.sendgrid.net 587 ann@shop.test"))
+	require.NoError(t, s.Shell.Run(t.Context(), "order", `test "$AWS_EC2_METADATA_DISABLED $AWS_SECRET_ACCESS_KEY" = "true mailproof-dummy"`))
 	own, err := os.ReadFile(filepath.Join(f.Dir, certifi))
 	require.NoError(t, err)
 	require.Equal(t, "its own", string(own))
 
 	for _, host := range []string{"api.sendgrid.com", "api.other.test"} {
-		require.Error(t, s.Run(t.Context(), "order", "python3 post.py "+host))
-		require.Contains(t, strings.Join(s.Seen(), "\n"), host)
+		require.Error(t, s.Shell.Run(t.Context(), "order", "python3 post.py "+host))
+		require.Contains(t, strings.Join(s.Diagnosis.Seen(), "\n"), host)
 	}
-	require.Len(t, s.Unanswered(), 1)
+	require.Len(t, s.Diagnosis.Unanswered(), 1)
 }
 
 func TestHostsFileLosesOnlyTheProviders(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 // Isolate runs this program again, with the same arguments, in a network namespace that has
 // nothing but loopback, and returns its exit code. In the second process it returns inside. That
-// process also has mounts of its own: see [System.protectFolder] and [System.buildSandbox].
+// process also has mounts of its own: see [Workspace.protectFolder] and [Workspace.buildSandbox].
 func Isolate() (inside bool, code int, err error) {
 	if Isolated() {
 		return true, 0, furnish()

@@ -37,7 +37,7 @@ func childrenOf(t *testing.T, parent int) (children []procfs.ProcStat) {
 func pidFile(t *testing.T, s *System, name string) (pid int) {
 	t.Helper()
 	testwait.Until(t, func() bool {
-		text, _ := os.ReadFile(filepath.Join(s.runDir(), name))
+		text, _ := os.ReadFile(filepath.Join(s.Workspace.runDir(), name))
 		pid, _ = strconv.Atoi(strings.TrimSpace(string(text)))
 		return pid != 0
 	}, "the pid file %s is written", name)
@@ -49,7 +49,7 @@ func awaitOrphan(t *testing.T, s *System) procfs.Proc {
 	t.Helper()
 	var orphans []procfs.ProcStat
 	testwait.Until(t, func() bool {
-		orphans = childrenOf(t, s.commands.Init())
+		orphans = childrenOf(t, s.Shell.commands.Init())
 		return len(orphans) == 1 && orphans[0].Comm == "sleep"
 	}, "the daemon has left its parent")
 	p, err := procfs.NewProc(orphans[0].PID)
@@ -69,10 +69,10 @@ func TestProcessesOfTheMachineAreOutOfReach(t *testing.T) {
 	s, end, err := startIn(t, f)
 	require.NoError(t, err)
 	defer end()
-	for _, pid := range []int{developers.Process.Pid, s.servers[0].process.PID(), s.guardian.PID(), os.Getpid()} {
-		require.NoError(t, s.Run(t.Context(), "order", fmt.Sprintf("! kill -0 %d && test ! -e /proc/%[1]d", pid)))
+	for _, pid := range []int{developers.Process.Pid, s.services.servers[0].process.PID(), s.Shell.machine.guardian.PID(), os.Getpid()} {
+		require.NoError(t, s.Shell.Run(t.Context(), "order", fmt.Sprintf("! kill -0 %d && test ! -e /proc/%[1]d", pid)))
 	}
-	seen, err := s.Output(t.Context(), `for dir in /proc/[0-9]*; do read name < $dir/comm; echo $name; done`)
+	seen, err := s.Shell.Output(t.Context(), `for dir in /proc/[0-9]*; do read name < $dir/comm; echo $name; done`)
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{"mailproof-init", "sh"}, strings.Fields(seen))
 	require.False(t, guardian.Ended(developers.Process.Pid))
@@ -85,13 +85,13 @@ func TestProcessesOfARunReachEachOther(t *testing.T) {
 	s, end, err := startIn(t, loadIn(t, `processes: {worker: {run: 'echo $$ > $RUN_DIR/pid; exec sleep 600', again: 1h}}`, nil))
 	require.NoError(t, err)
 	defer end()
-	worker := s.Processes()[0].current()
+	worker := s.Supervisor.Processes()[0].current()
 	require.Equal(t, pidFile(t, s, "pid"), pidInRun(worker.PID()))
 	// A pid file from a container says 1.
-	require.NoError(t, s.Run(t.Context(), "order", "set -e; for signal in TERM INT HUP QUIT USR2 KILL STOP; do kill -$signal 1; done"))
-	require.NoError(t, s.Run(t.Context(), "order", "kill -USR1 $(cat $RUN_DIR/pid)"))
+	require.NoError(t, s.Shell.Run(t.Context(), "order", "set -e; for signal in TERM INT HUP QUIT USR2 KILL STOP; do kill -$signal 1; done"))
+	require.NoError(t, s.Shell.Run(t.Context(), "order", "kill -USR1 $(cat $RUN_DIR/pid)"))
 	require.Equal(t, unix.SIGUSR1, worker.Exit().Status.Signal())
-	require.NoError(t, s.Run(t.Context(), "order", "true"))
+	require.NoError(t, s.Shell.Run(t.Context(), "order", "true"))
 }
 
 func TestProcessesThatDetachArePausedKilledAndReaped(t *testing.T) {
@@ -100,14 +100,14 @@ func TestProcessesThatDetachArePausedKilledAndReaped(t *testing.T) {
 	}
 	s, end, err := startIn(t, loadIn(t, `processes: {worker: {run: '(setsid sleep 600 &); exec sleep 600', again: 1h}}`, nil))
 	require.NoError(t, err)
-	worker, daemon := s.Processes()[0], awaitOrphan(t, s)
+	worker, daemon := s.Supervisor.Processes()[0], awaitOrphan(t, s)
 	require.NoError(t, worker.Pause(t.Context()))
 	testwait.Until(t, func() bool { stat, _ := daemon.Stat(); return stat.State == "T" }, "the daemon is paused")
 	require.NoError(t, worker.Kill(t.Context()))
 	require.True(t, guardian.Ended(daemon.PID))
-	testwait.Until(t, func() bool { return len(childrenOf(t, s.commands.Init())) == 0 }, "no zombie is left")
+	testwait.Until(t, func() bool { return len(childrenOf(t, s.Shell.commands.Init())) == 0 }, "no zombie is left")
 
-	require.NoError(t, s.Run(t.Context(), "order", "setsid sleep 600 &"))
+	require.NoError(t, s.Shell.Run(t.Context(), "order", "setsid sleep 600 &"))
 	daemon = awaitOrphan(t, s)
 	end()
 	require.True(t, guardian.Ended(daemon.PID), "it ends with the run")
@@ -122,7 +122,7 @@ func TestProcessesEndWithAGuardianThatIsKilled(t *testing.T) {
 	require.NoError(t, err)
 	s, err := m.Start(t.Context(), f, "run", t.TempDir(), 1, 1)
 	require.NoError(t, err)
-	pids := []int{awaitOrphan(t, s).PID, s.Processes()[0].current().PID()}
+	pids := []int{awaitOrphan(t, s).PID, s.Supervisor.Processes()[0].current().PID()}
 	require.NoError(t, unix.Kill(m.guardian.PID(), unix.SIGKILL))
 	testwait.Until(t, func() bool { return !slices.ContainsFunc(pids, func(pid int) bool { return !guardian.Ended(pid) }) }, "they have ended")
 	require.ErrorIs(t, errors.Join(s.Close(t.Context()), m.Close(t.Context())), guardian.ErrGone)

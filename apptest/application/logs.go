@@ -22,21 +22,27 @@ const (
 
 var logName = regexp.MustCompile(`(?i)(^|/)logs?/|(^|[/._-])(mail)?log(\.\w+)?$|\.(out|err)$`)
 
+// Logs finds the log files that the application writes, and keeps them when its folder is thrown away.
+type Logs struct {
+	file      File
+	workspace *Workspace
+}
+
 // keepWritten saves what would end with the scratch folder: the logs in the application's folder go
 // to "written", and the files of $RUN_DIR to "data". Logs come first.
-func (s *System) keepWritten() (err error) {
-	if s.scratch == "" {
+func (l *Logs) keepWritten() (err error) {
+	if l.workspace.scratch == "" {
 		return nil
 	}
 	room := int64(mostKeptTotal)
-	changes := s.changes()
-	paths := slices.Concat(s.changedLogs(), logsIn(s.runDir()), filesIn(s.runDir(), func(name string) bool { return !isLog(name) }))
+	changes := l.workspace.changes()
+	paths := slices.Concat(l.changed(), logsIn(l.workspace.runDir()), filesIn(l.workspace.runDir(), func(name string) bool { return !isLog(name) }))
 	for _, path := range paths[:min(len(paths), mostKeptFiles)] {
 		name, inFolder := strings.CutPrefix(path, changes+"/")
-		earlier, to := filepath.Join(s.file.Dir, name), filepath.Join(s.dir, "written", name)
+		earlier, to := filepath.Join(l.file.Dir, name), filepath.Join(l.workspace.dir, "written", name)
 		if !inFolder {
-			name = strings.TrimPrefix(path, s.runDir()+"/")
-			earlier, to = "", filepath.Join(s.keptData(), name)
+			name = strings.TrimPrefix(path, l.workspace.runDir()+"/")
+			earlier, to = "", filepath.Join(l.workspace.keptData(), name)
 		}
 		n, failed := keep(path, earlier, to, isLog(name))
 		if room, err = room-n, errors.Join(err, failed); room <= 0 {
@@ -54,17 +60,17 @@ type WrittenLog struct {
 	Start int64
 }
 
-// WrittenLogs lists those that exist now.
-func (s *System) WrittenLogs() (all []WrittenLog) {
-	for _, path := range s.changedLogs() {
-		name := strings.TrimPrefix(path, s.changes()+"/")
+// Written lists those that exist now.
+func (l *Logs) Written() (all []WrittenLog) {
+	for _, path := range l.changed() {
+		name := strings.TrimPrefix(path, l.workspace.changes()+"/")
 		if file, err := os.Open(path); err == nil {
-			all = append(all, WrittenLog{"written/" + name, path, added(file, filepath.Join(s.file.Dir, name))})
+			all = append(all, WrittenLog{"written/" + name, path, added(file, filepath.Join(l.file.Dir, name))})
 			_ = file.Close() // it was only read
 		}
 	}
-	for _, path := range filesIn(s.runDir(), func(name string) bool { return filepath.Ext(name) == ".log" }) {
-		all = append(all, WrittenLog{Name: "data/" + strings.TrimPrefix(path, s.runDir()+"/"), Path: path})
+	for _, path := range filesIn(l.workspace.runDir(), func(name string) bool { return filepath.Ext(name) == ".log" }) {
+		all = append(all, WrittenLog{Name: "data/" + strings.TrimPrefix(path, l.workspace.runDir()+"/"), Path: path})
 	}
 	return all
 }
@@ -126,17 +132,17 @@ func tail(path string, n int64) (text string, size int64) {
 // logsIn lists the logs below a folder.
 func logsIn(dir string) []string { return filesIn(dir, isLog) }
 
-// changedLogs lists the logs that the run has written in the application's folder. A copy also has the others.
-func (s *System) changedLogs() []string {
-	if s.scratch == "" {
+// changed lists the logs that the run has written in the application's folder. A copy also has the others.
+func (l *Logs) changed() []string {
+	if l.workspace.scratch == "" {
 		return nil
 	}
-	return filesIn(s.changes(), func(name string) bool {
+	return filesIn(l.workspace.changes(), func(name string) bool {
 		if !isLog(name) {
 			return false
 		}
-		now, gone := os.Stat(filepath.Join(s.changes(), name))
-		before, isNew := os.Stat(filepath.Join(s.file.Dir, name))
+		now, gone := os.Stat(filepath.Join(l.workspace.changes(), name))
+		before, isNew := os.Stat(filepath.Join(l.file.Dir, name))
 		return gone == nil && (isNew != nil || !now.ModTime().Equal(before.ModTime()) || now.Size() != before.Size())
 	})
 }
@@ -153,4 +159,20 @@ func filesIn(dir string, include func(name string) bool) (paths []string) {
 		return nil
 	})
 	return paths
+}
+
+// tails are the ends of the run's logs.
+func (l *Logs) tails() (tails []string) {
+	const searched = 16 << 10
+	for _, path := range slices.Concat(logsIn(l.workspace.dir), logsIn(l.workspace.runDir()), l.changed()) {
+		text, size := tail(path, searched)
+		if name, ok := strings.CutPrefix(path, l.workspace.changes()+"/"); ok { // not what it said before the test
+			if f, err := os.Open(path); err == nil {
+				text, _ = tail(path, min(searched, max(0, size-added(f, filepath.Join(l.file.Dir, name)))))
+				_ = f.Close()
+			}
+		}
+		tails = append(tails, text)
+	}
+	return tails
 }

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"mailproof/apptest/snapshot"
@@ -38,7 +36,7 @@ type Machine struct {
 	senders             map[string]bool // services of the compose file that have sent an email
 	roles               map[string]role // of those that listen
 
-	// For the cache of snapshots: see [System.reuse].
+	// For the cache of snapshots: see [Machine.reuseSnapshot].
 	inputs         map[string]string // nil until it was asked
 	ownFiles       []string          // which are no inputs
 	unkept         error             // why no snapshot can be kept
@@ -115,51 +113,4 @@ func (m *Machine) Close(ctx context.Context) error {
 		return errors.Join(m.stack.Stop(ctx), m.Clock.close())
 	}
 	return errors.Join(m.guardian.Stop(ctx), m.Clock.close())
-}
-
-const partitions = 3 // of $KAFKA_TOPIC
-
-// broker is a service that all systems of a machine share.
-type broker struct{ name, address string }
-
-func (b broker) port() int {
-	port, _ := strconv.Atoi(b.address[strings.LastIndexByte(b.address, ':')+1:])
-	return port
-}
-
-// startServices makes a new one of each, and returns the variables that lead there.
-func (s *System) startServices(ctx context.Context, name string) (env map[string]string, err error) {
-	m, w, env := s.machine, s.watch, map[string]string{}
-	if m.postgres != "" {
-		if err := s.startPostgres(ctx, env); err != nil {
-			return nil, err
-		}
-	}
-	if m.stack != nil && m.stack.RabbitMQ() != nil {
-		if err := m.stack.RabbitMQ().CreateVhost(ctx, name); err != nil {
-			return nil, err
-		}
-		at, err := w.url(RabbitMQ, m.stack.RabbitMQ().Nodes()[0], m.stack.RabbitMQ().URLs(name)[0])
-		if err != nil {
-			return nil, err
-		}
-		env["RABBITMQ_URL"], s.brokers = at.String(), append(s.brokers, broker{"RabbitMQ", at.Host})
-	}
-	if m.stack != nil && m.stack.Kafka() != nil {
-		// A Kafka address has no namespace, so the application must read its topic from $KAFKA_TOPIC.
-		if err := m.stack.Kafka().CreateTopic(ctx, name, partitions); err != nil {
-			return nil, err
-		}
-		if env["KAFKA_BROKERS"], err = w.address(Kafka, m.stack.Kafka(), strings.Join(m.stack.Kafka().Brokers(), ",")); err != nil {
-			return nil, err
-		}
-		env["KAFKA_TOPIC"], s.brokers = name, append(s.brokers, broker{"Kafka", env["KAFKA_BROKERS"]})
-	}
-	if m.redis != "" {
-		err = s.startRedis(ctx, env)
-	}
-	if m.mysql != "" && err == nil {
-		err = s.startMySQL(ctx, env)
-	}
-	return env, err
 }

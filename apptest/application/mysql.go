@@ -19,9 +19,9 @@ import (
 
 // startMySQL starts a new MariaDB with one empty database. It lets in every user with every
 // password, so that a settings file can keep its own.
-func (s *System) startMySQL(ctx context.Context, env map[string]string) error {
+func (s *serviceSet) startMySQL(ctx context.Context, env map[string]string) error {
 	const database = "mailproof"
-	port, err := s.servicePort(MySQL)
+	port, err := s.origin.servicePort(MySQL)
 	if err != nil {
 		return err
 	}

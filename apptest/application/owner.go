@@ -14,7 +14,7 @@ import (
 // Owner returns the process that holds the client's end of a connection; address is that end as
 // the server sees it. It is nil for a connection of a program that is no process of the file,
 // such as the workload. If a child of the process holds it, child is its PID, else 0.
-func (s *System) Owner(address string) (p *Process, child int) {
+func (s *Supervisor) Owner(address string) (p *Process, child int) {
 	host, _, _ := net.SplitHostPort(address)
 	for _, other := range s.Processes() { // the address of a container that has ended may be another's now
 		if c, ok := other.current().(*container); ok && c.address == host && (p == nil || c.Running()) {
@@ -34,13 +34,13 @@ func (s *System) Owner(address string) (p *Process, child int) {
 }
 
 // HungUp reports whether the client at this address has closed its connection, so that
-// [System.Owner] cannot find it. It does not know that of a container.
-func (s *System) HungUp(address string) bool {
+// [Supervisor.Owner] cannot find it. It does not know that of a container.
+func (s *Supervisor) HungUp(address string) bool {
 	return s.file.Compose == "" && len(socketsAt(address)) == 0
 }
 
-// holder is [System.Owner] for one of these open files.
-func (s *System) holder(files []string) (p *Process, child int) {
+// holder is [Supervisor.Owner] for one of these open files.
+func (s *Supervisor) holder(files []string) (p *Process, child int) {
 	wanted := func(file string) bool { return slices.Contains(files, file) }
 	of := map[int]*Process{}
 	for _, p := range s.Processes() {
@@ -71,7 +71,7 @@ func (s *System) holder(files []string) (p *Process, child int) {
 
 // FailedConnections counts the connections that the application could not open, as the kernel does
 // for each network.
-func (s *System) FailedConnections() int {
+func (s *Supervisor) FailedConnections() int {
 	members := []int{os.Getpid()}
 	if s.file.Compose != "" {
 		members = nil

@@ -43,7 +43,7 @@ func TestTheOwnerIsFoundAmongConnectionsWithTheSamePort(t *testing.T) {
 		holders = append(holders, &Process{life: lifeOf{pid: cmd.Process.Pid}})
 	}
 	for _, want := range holders { // the other one is a stranger
-		got, _ := (&System{processes: []*Process{want}}).Owner(dialer.LocalAddr.String())
+		got, _ := (&Supervisor{processes: []*Process{want}}).Owner(dialer.LocalAddr.String())
 		require.Same(t, want, got)
 	}
 }

@@ -23,13 +23,13 @@ import (
 )
 
 // startPostgres starts a new cluster with one database, and names it in the ways in which clients read it.
-func (s *System) startPostgres(ctx context.Context, env map[string]string) error {
-	m, database := s.machine, s.addresses.Database
+func (s *serviceSet) startPostgres(ctx context.Context, env map[string]string) error {
+	m, database := s.machine, s.origin.addresses.Database
 	owner, err := runas.User("postgres") // it refuses root
 	if err != nil {
 		return err
 	}
-	port, err := s.freePort(Postgres)
+	port, err := s.origin.freePort(Postgres)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (s *System) startPostgres(ctx context.Context, env map[string]string) error
 			Env:  runas.Env(server.data(), m.Clock.list()...), Dir: server.data(), User: owner, StopSignal: syscall.SIGQUIT,
 		}
 	})
-	if err == nil && !s.restored {
+	if err == nil && !s.origin.restored {
 		err = at(server.port).CreateDatabase(ctx, database)
 	}
 	env["POSTGRES_URL"] = "postgresql" + strings.TrimPrefix(at(port).URL(database), "postgres") // SQLAlchemy knows no other scheme

@@ -8,7 +8,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -58,72 +57,38 @@ func (v *saving) deadline(at time.Time) {
 	}
 }
 
-// chooseOrigin decides whether the system is new, is to be saved, or is the copy of a saved one.
-func (s *System) chooseOrigin(name string) {
-	store, f := &s.machine.Snapshots, s.file
-	s.addresses = snapshot.Addresses{Database: name, Ports: map[string]int{}}
-	asked := !store.Since.IsZero()
-	if f.Prepare == "" || f.PrepareEachRun {
-		return
-	}
-	if f.Compose != "" || !Isolated() {
-		if asked && f.insistsOnSnapshot() {
-			store.TurnOff("there is no snapshot with compose or --network host")
-		}
-		return
-	}
-	if asked && s.machine.inputs == nil {
-		store.Insisted = f.insistsOnSnapshot()
-		s.reuse()
-	}
-	if store.Prepared != nil && !f.leavesFree(store.Prepared.Ports) {
-		store.Sayf("prepare runs again: its snapshot has a port that the application needs")
-		store.Prepared, store.Reused = nil, false
-	}
-	if store.Prepared != nil && !store.Insisted {
-		if path := store.Outside.Changed(); path != "" {
-			store.TurnOff("it may reset " + path + ", which has changed since it ran and is in no snapshot" + insistHint)
-		}
-	}
-	switch {
-	case store.Prepared != nil:
-		s.restored, s.addresses = true, snapshot.Addresses{Database: store.Prepared.Database, Ports: maps.Clone(store.Prepared.Ports)}
-	case !store.Since.IsZero():
-		s.saves, s.addresses.Database = true, savedDatabase
-	}
+// preparer runs the command prepare, and saves a snapshot of its result if further systems can begin from that.
+type preparer struct {
+	file      File
+	machine   *Machine
+	origin    *origin
+	workspace *Workspace
+	shell     *Shell
+	mail      *Mail
+	services  *serviceSet
 }
 
-// leavesFree reports whether a system with these ports has none that the file needs for something else.
-func (f File) leavesFree(ports map[string]int) bool {
-	for purpose, port := range ports {
-		if f.needsPort(purpose, port) {
-			return false
-		}
-	}
-	return true
-}
-
-func (s *System) prepare(ctx context.Context) error {
+func (pr *preparer) run(ctx context.Context) error {
 	switch {
-	case s.file.Prepare == "":
+	case pr.file.Prepare == "":
 		return nil
-	case s.restored:
-		return os.WriteFile(s.log("prepare"), []byte("Not run: this run began from a snapshot of its result.\n"), 0o644)
+	case pr.origin.restored:
+		return os.WriteFile(pr.workspace.log("prepare"), []byte("Not run: this run began from a snapshot of its result.\n"), 0o644)
 	}
-	store, began := &s.machine.Snapshots, time.Now()
-	used, err := s.runPrepare(ctx)
+	store, began := &pr.machine.Snapshots, time.Now()
+	used, err := pr.runPrepare(ctx)
 	switch {
 	case err != nil:
 		return prepareError{err}
-	case !s.saves:
+	case !pr.origin.saves:
 		return nil
-	case time.Since(began) < s.machine.worthCopying && !store.Insisted:
+	case time.Since(began) < pr.machine.worthCopying && !store.Insisted:
 		store.Since = time.Time{}
 		return nil
 	}
-	s.machine.progress("prepare", "has ended; its snapshot is being saved")
-	s.saveSnapshot(ctx, used, began)
-	for _, v := range s.servers {
+	pr.machine.progress("prepare", "has ended; its snapshot is being saved")
+	pr.saveSnapshot(ctx, used, began)
+	for _, v := range pr.services.servers {
 		if !v.process.Running() {
 			err = errors.Join(err, v.start(ctx))
 		}
@@ -137,26 +102,26 @@ type prepareError struct{ error }
 func (e prepareError) Unwrap() []error { return []error{e.error, snapshot.ErrPrepare} }
 
 // runPrepare reports the last line of its output meanwhile. It is traced only if its result is to be saved.
-func (s *System) runPrepare(ctx context.Context) (used trace.Result, err error) {
+func (pr *preparer) runPrepare(ctx context.Context) (used trace.Result, err error) {
 	var p *guardian.Process
 	var tracer *trace.Tracer
-	if c := s.shell("prepare", s.file.Prepare); s.saves {
-		p, tracer, err = trace.Start(ctx, s.guardian, c)
+	if c := pr.shell.command("prepare", pr.file.Prepare); pr.origin.saves {
+		p, tracer, err = trace.Start(ctx, pr.machine.guardian, c)
 	} else {
-		p, err = s.guardian.Launch(ctx, c)
+		p, err = pr.machine.guardian.Launch(ctx, c)
 	}
 	if err != nil {
 		return used, fmt.Errorf("prepare: %w", err)
 	}
 	for ticks := time.Tick(time.Second); p.Running() && ctx.Err() == nil; {
-		s.machine.progress("prepare", "is running"+lastOutput(s.log("prepare")))
+		pr.machine.progress("prepare", "is running"+lastOutput(pr.workspace.log("prepare")))
 		select {
 		case <-ticks:
 		case <-p.Done():
 		case <-ctx.Done():
 		}
 	}
-	if err = awaitSuccess(ctx, p, "prepare", s.file.Prepare); tracer != nil {
+	if err = awaitSuccess(ctx, p, "prepare", pr.file.Prepare); tracer != nil {
 		used = tracer.Result()
 	}
 	return used, err
@@ -177,21 +142,21 @@ func lastOutput(log string) string {
 }
 
 // saveSnapshot makes it the origin of further runs, or says why not. It may leave servers stopped.
-func (s *System) saveSnapshot(ctx context.Context, used trace.Result, began time.Time) {
-	store := &s.machine.Snapshots
-	v := &saving{began: began, expires: time.Now().Add(snapshot.MaxAge), own: s.ownTexts()}
-	files := s.filesUsed(used.Paths, began)
-	v.doubtIf(len(s.SMTP.Ledger())+len(s.Resend.Ledger()) > 0, "it sends email")
-	v.doubtIf(hasOrphans(s.commands), "a process was left running")
-	v.doubtIf(setGlobal.MatchString(s.file.Prepare), "it configures MySQL")
+func (pr *preparer) saveSnapshot(ctx context.Context, used trace.Result, began time.Time) {
+	store := &pr.machine.Snapshots
+	v := &saving{began: began, expires: time.Now().Add(snapshot.MaxAge), own: pr.ownTexts()}
+	files := pr.filesUsed(used.Paths, began)
+	v.doubtIf(len(pr.mail.SMTP.Ledger())+len(pr.mail.Resend.Ledger()) > 0, "it sends email")
+	v.doubtIf(hasOrphans(pr.shell.commands), "a process was left running")
+	v.doubtIf(setGlobal.MatchString(pr.file.Prepare), "it configures MySQL")
 	v.doubtIf(files.socket != "", "it connects to "+files.socket)
-	for _, b := range s.brokers {
+	for _, b := range pr.services.brokers {
 		v.doubtIf(used.Ports[b.port()], "it uses "+b.name+", which cannot be copied")
 	}
 	v.doubtIf(used.Err != nil, fmt.Sprintf("mailproof cannot see which files it uses: %v", used.Err))
 	var err error
 	if v.doubt == "" || store.Insisted {
-		err = s.save(ctx, v)
+		err = pr.save(ctx, v)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -200,25 +165,25 @@ func (s *System) saveSnapshot(ctx context.Context, used trace.Result, began time
 	case v.doubt != "" && !store.Insisted:
 		store.TurnOff(v.doubt + insistHint)
 	default:
-		store.Prepared, store.Outside = &s.addresses, files.outside
+		store.Prepared, store.Outside = &pr.origin.addresses, files.outside
 		if store.Insisted {
 			v.expires = time.Now().Add(snapshot.MaxAge)
 			store.Sayf("each fault starts from a copy of what prepare made")
 		} else {
 			store.Sayf("each fault starts from a copy of what prepare made (prepare-each-run: yes turns that off)")
 		}
-		if err := s.keep(files, v.expires); err != nil {
+		if err := pr.machine.keepSnapshot(pr.file, files, v.expires); err != nil {
 			store.Sayf("the snapshot is not kept for the next test: %v", err)
 		}
 	}
 }
 
 // save copies the files and the servers' data.
-func (s *System) save(ctx context.Context, v *saving) error {
-	if err := s.archive(ctx, v, filesArchive, s.scratch, changesFolder, outsideFolder, "data"); err != nil {
+func (pr *preparer) save(ctx context.Context, v *saving) error {
+	if err := pr.archive(ctx, v, filesArchive, pr.workspace.scratch, changesFolder, outsideFolder, "data"); err != nil {
 		return err
 	}
-	for _, server := range s.servers {
+	for _, server := range pr.services.servers {
 		if server.flush != nil {
 			if err := server.flush(ctx, v); err != nil {
 				return err
@@ -229,7 +194,7 @@ func (s *System) save(ctx context.Context, v *saving) error {
 				return errors.Join(fmt.Errorf("%s did not shut down in time", server.name), err)
 			}
 		}
-		if err := s.archive(ctx, v, server.name, server.home, "data"); err != nil {
+		if err := pr.archive(ctx, v, server.name, server.home, "data"); err != nil {
 			return err
 		}
 	}
@@ -237,14 +202,14 @@ func (s *System) save(ctx context.Context, v *saving) error {
 }
 
 // ownTexts are those that differ in a run that begins from the snapshot.
-func (s *System) ownTexts() map[string]string {
+func (pr *preparer) ownTexts() map[string]string {
 	own := map[string]string{
-		s.certificates: "the path of its run's certificates", s.variables["MYSQL_UNIX_PORT"]: "$MYSQL_UNIX_PORT", s.variables["KAFKA_TOPIC"]: "$KAFKA_TOPIC",
+		pr.workspace.certificates: "the path of its run's certificates", pr.shell.variables["MYSQL_UNIX_PORT"]: "$MYSQL_UNIX_PORT", pr.shell.variables["KAFKA_TOPIC"]: "$KAFKA_TOPIC",
 	}
-	for _, b := range s.brokers {
+	for _, b := range pr.services.brokers {
 		own[b.address] = "the address of " + b.name
 	}
-	certificate, _ := os.ReadFile(filepath.Join(s.certificates, trust.Own)) // startMail has written it
+	certificate, _ := os.ReadFile(filepath.Join(pr.workspace.certificates, trust.Own)) // [Mail.start] has written it
 	if block, _ := pem.Decode(certificate); block != nil {
 		own[string(block.Bytes)], own[strings.Split(string(certificate), "\n")[1]] = "its run's certificate", "its run's certificate"
 	}
@@ -253,8 +218,8 @@ func (s *System) ownTexts() map[string]string {
 }
 
 // archive also looks for what is true only for this run, or only for some time.
-func (s *System) archive(ctx context.Context, v *saving, name, folder string, entries ...string) error {
-	store := s.machine.Snapshots
+func (pr *preparer) archive(ctx context.Context, v *saving, name, folder string, entries ...string) error {
+	store := pr.machine.Snapshots
 	if err := store.Save(ctx, name, folder, entries...); err != nil || store.Insisted {
 		return err
 	}

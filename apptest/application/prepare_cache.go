@@ -24,9 +24,9 @@ var sessionVariable = regexp.MustCompile(`^(_|OLDPWD|PWD|SHLVL|COLORTERM|COLUMNS
 // ofTools are the names of what Git, editors and linters change in a folder. They count only if prepare reads them.
 var ofTools = []string{".git", ".gitignore", ".idea", ".vscode", ".mypy_cache", ".pytest_cache", ".ruff_cache"}
 
-// reuse takes the snapshot of an earlier test, if all that it depends on is unchanged.
-func (s *System) reuse() {
-	m, store := s.machine, &s.machine.Snapshots
+// reuseSnapshot takes the snapshot of an earlier test, if all that it depends on is unchanged.
+func (m *Machine) reuseSnapshot(f File, shared []string) {
+	store := &m.Snapshots
 	m.inputs, m.ownFiles = map[string]string{}, store.Cache.Own
 	if store.Cache.Dir == "" {
 		return
@@ -39,7 +39,7 @@ func (s *System) reuse() {
 	}
 	var unkept error
 	if m.releaseScratch, unkept = store.ClaimScratch(); unkept == nil {
-		unkept = s.readInputs()
+		unkept = m.readInputs(f, shared)
 	}
 	if m.unkept = unkept; unkept != nil {
 		return
@@ -49,7 +49,7 @@ func (s *System) reuse() {
 			store.Sayf("prepare runs again: %s", why)
 			return
 		}
-		err = store.Adopt(kept, s.file.archives())
+		err = store.Adopt(kept, f.archives())
 	}
 	if err != nil {
 		store.Sayf("prepare runs again: its snapshot cannot be read (%v)", err)
@@ -65,8 +65,7 @@ func (f File) archives() []string {
 }
 
 // readInputs notes what the result of prepare depends on, as far as that is known before it runs.
-func (s *System) readInputs() error {
-	m, f := s.machine, s.file
+func (m *Machine) readInputs(f File, shared []string) error {
 	folder, err := realPath(f.Dir)
 	if err != nil {
 		return err
@@ -99,7 +98,7 @@ func (s *System) readInputs() error {
 		}
 		m.inputs["the service "+service] = snapshot.Digest(fmt.Sprint(program))
 	}
-	m.inputs["share"] = snapshot.Digest(s.shared...)
+	m.inputs["share"] = snapshot.Digest(shared...)
 	m.inputs["the list of mounts"] = mountsDigest()
 	m.inputs["the command"] = snapshot.Digest(f.Prepare)
 	m.inputs["the folder's path"] = snapshot.Digest(folder, f.Dir, m.Snapshots.Scratch)
@@ -125,9 +124,9 @@ func (f File) prepareVariables() map[string]string {
 	return variables
 }
 
-// keep puts the snapshot into the cache, or says why not.
-func (s *System) keep(files usedFiles, expires time.Time) error {
-	m, store := s.machine, s.machine.Snapshots
+// keepSnapshot puts the snapshot into the cache, or says why not.
+func (m *Machine) keepSnapshot(f File, files usedFiles, expires time.Time) error {
+	store := m.Snapshots
 	switch {
 	case store.Cache.Dir == "" || m.unkept != nil:
 		return m.unkept
@@ -136,5 +135,5 @@ func (s *System) keep(files usedFiles, expires time.Time) error {
 	case store.Insisted:
 		maps.DeleteFunc(files.inputs, func(path, _ string) bool { return files.written[path] })
 	}
-	return store.Keep(snapshot.Manifest{Made: time.Now(), Expires: expires, Inputs: m.inputs, Used: files.inputs, Own: realPaths(m.ownFiles...)}, s.file.archives())
+	return store.Keep(snapshot.Manifest{Made: time.Now(), Expires: expires, Inputs: m.inputs, Used: files.inputs, Own: realPaths(m.ownFiles...)}, f.archives())
 }

@@ -34,16 +34,16 @@ type usedFiles struct {
 }
 
 // filesUsed sorts the paths of a trace: of prepare, or of a fault-free run.
-func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFiles {
+func (pr *preparer) filesUsed(paths map[string]trace.Use, began time.Time) usedFiles {
 	u := usedFiles{outside: snapshot.States{}, inputs: snapshot.States{}, written: map[string]bool{}}
-	folder := realPaths(s.file.Dir)
+	folder := realPaths(pr.file.Dir)
 	// Every program makes files in these, so their lists say nothing.
 	shared := slices.Concat(realPaths("/tmp", "/var/tmp", "/dev/shm", os.TempDir(), os.Getenv("HOME")), folder)
-	own := s.ownPaths()
-	for path, use := range s.resolve(paths) {
+	own := pr.workspace.ownPaths()
+	for path, use := range pr.resolve(paths) {
 		inFolder := insideAny(folder, path)
 		isDevice := sandbox.Inside("/dev", path) && !sandbox.Inside("/dev/shm", path)
-		isReal := insideAny(s.shared, path)
+		isReal := insideAny(pr.workspace.shared, path)
 		isOwn := insideAny(own, path) || isDevice
 		if use&(trace.Connect|trace.Bind) == trace.Connect && isReal && !harmlessSocket.MatchString(path) {
 			u.socket = path
@@ -79,16 +79,6 @@ func (s *System) filesUsed(paths map[string]trace.Use, began time.Time) usedFile
 	return u
 }
 
-// ownPaths are those of mailproof and of the kernel.
-func (s *System) ownPaths() []string {
-	store := s.machine.Snapshots
-	paths := []string{"/proc", "/sys", s.scratch, s.homes, s.certificates, filepath.Dir(s.dir), store.Dir, store.Cache.Dir, store.Cache.File}
-	if clock := s.machine.Clock; clock != nil {
-		paths = append(paths, clock.dir)
-	}
-	return slices.Concat(s.mounts, realPaths(slices.Concat(paths, s.mounts, s.machine.ownFiles)...))
-}
-
 func insideAny(folders []string, path string) bool {
 	return slices.ContainsFunc(folders, func(folder string) bool { return sandbox.Inside(folder, path) })
 }
@@ -116,7 +106,7 @@ func realPaths(paths ...string) (found []string) {
 
 // resolve follows the links in paths as the run's commands see them, and adds each link as read.
 // Unlike [filepath.EvalSymlinks], it accepts a path that does not exist.
-func (s *System) resolve(paths map[string]trace.Use) map[string]trace.Use {
+func (pr *preparer) resolve(paths map[string]trace.Use) map[string]trace.Use {
 	const maxLinks = 40
 	resolved := map[string]trace.Use{}
 	known := map[string]string{"": "/"}
@@ -129,7 +119,7 @@ func (s *System) resolve(paths map[string]trace.Use) map[string]trace.Use {
 		parent := follow(path[:slash], links)
 		found := filepath.Join(parent, path[slash+1:])
 		// The links of /proc would be those of this process.
-		if target, err := s.sandbox.Readlink(found); err == nil && links < maxLinks && !sandbox.Inside("/proc", found) {
+		if target, err := pr.workspace.sandbox.Readlink(found); err == nil && links < maxLinks && !sandbox.Inside("/proc", found) {
 			if resolved[found] |= trace.Read; !filepath.IsAbs(target) {
 				target = parent + "/" + target
 			}

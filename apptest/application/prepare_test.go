@@ -47,16 +47,16 @@ func TestRunsBeginFromACopyOfWhatPrepareMade(t *testing.T) {
 		s, err := start(t.Context(), f, "run"+filepath.Base(dir), dir, 1, 1)
 		require.NoError(t, err)
 		require.Empty(t, m.Snapshots.WhyNot)
-		got, err := s.Output(t.Context(), use)
+		got, err := s.Shell.Output(t.Context(), use)
 		require.NoError(t, err)
 		require.Regexp(t, want+"$", got)
 		want = "^" + got // with the same process id of prepare
 		require.NoError(t, s.Close(t.Context()))
 	}
-	s := &System{machine: m, file: f}
-	s.file.PrepareEachRun = true
-	s.chooseOrigin("run")
-	require.False(t, s.restored, "turned off")
+	o := &origin{machine: m, file: f}
+	o.file.PrepareEachRun = true
+	o.choose("run", nil)
+	require.False(t, o.restored, "turned off")
 }
 
 // runOnce starts a system, and returns what a command prints there.
@@ -64,7 +64,7 @@ func runOnce(t *testing.T, m *Machine, f File, command string) string {
 	t.Helper()
 	s, err := m.Start(t.Context(), f, "run", filepath.Join(t.TempDir(), "no-fault"), 1, 1)
 	require.NoError(t, err)
-	out, err := s.Output(t.Context(), command)
+	out, err := s.Shell.Output(t.Context(), command)
 	require.NoError(t, errors.Join(err, s.Close(t.Context())))
 	return out
 }

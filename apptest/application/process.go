@@ -3,7 +3,6 @@
 package application
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,9 +21,9 @@ import (
 // whenever it ends, unless it was halted.
 type Process struct {
 	Program
-	name   string
-	system *System
-	start  func(context.Context) (life, error)
+	name       string
+	supervisor *Supervisor
+	start      func(context.Context) (life, error)
 
 	halt       context.CancelFunc // no further start
 	halted     context.Context
@@ -49,16 +48,6 @@ type life interface {
 	PID() int
 }
 
-// add starts another process of the system.
-func (s *System) add(ctx context.Context, name string, program Program, start func(context.Context) (life, error)) error {
-	p := &Process{Program: program, name: name, system: s, start: start, supervised: make(chan struct{})}
-	p.halted, p.halt = context.WithCancel(context.Background())
-	s.mu.Lock()
-	s.processes = append(s.processes, p)
-	s.mu.Unlock()
-	return p.begin(ctx)
-}
-
 // Name as the file has it.
 func (p *Process) Name() string { return p.name }
 
@@ -81,31 +70,9 @@ type startTimedOut struct{}
 func (startTimedOut) Error() string { return "timed out" }
 func (startTimedOut) Unwrap() error { return context.DeadlineExceeded }
 
-// awaitReady returns when the process answers at its URL.
-func (p *Process) awaitReady(ctx context.Context) error {
-	if p.Ready == "" {
-		return nil
-	}
-	limit := cmp.Or(p.system.file.StartTimeout, readyTimeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s. If it needs longer, raise start-timeout in mailproof.yaml", startTimedOut{}, limit))
-	defer cancel()
-	for !answers(ctx, p.Ready) {
-		p.system.machine.progress("process "+p.name, "is not ready yet"+lastOutput(p.system.log(p.name)))
-		if ends := p.failures(); ends >= mostEarlyEnds && len(p.system.Processes()) == 1 {
-			return fmt.Errorf("process %s (%s) has ended with an error %d times, and never responded at %s\n%s", p.name, p.Run, ends, p.Ready, p.current().LogTail())
-		} else if ends > 0 && p.system.portInUse() != "" {
-			return fmt.Errorf("process %s (%s) cannot listen on its port\n%s", p.name, p.Run, p.current().LogTail())
-		}
-		if !sleep.For(ctx, poll) {
-			return fmt.Errorf("process %s (%s) does not respond at %s: %w\n%s", p.name, p.Run, p.Ready, context.Cause(ctx), p.current().LogTail())
-		}
-	}
-	return nil
-}
-
 // failures counts how often the process has ended with an error.
 func (p *Process) failures() (n int) {
-	for _, e := range p.system.Events() {
+	for _, e := range p.supervisor.Events() {
 		if e.Process == p.name && strings.HasPrefix(e.What, Ended) {
 			n++
 		}
@@ -136,7 +103,7 @@ func (p *Process) launch(ctx context.Context) error {
 	p.mu.Lock()
 	p.life = life
 	p.mu.Unlock()
-	p.system.Note(p.name, "started")
+	p.supervisor.Note(p.name, "started")
 	return nil
 }
 
@@ -152,7 +119,7 @@ func (p *Process) supervise() {
 	for {
 		life := p.current()
 		if exit := life.Exit(); !life.Killed() && exit.Status != 0 {
-			p.system.Note(p.name, p.endOf(life)+exit.String())
+			p.supervisor.Note(p.name, p.endOf(life)+exit.String())
 		} else if !life.Killed() && p.once {
 			return
 		}
@@ -206,14 +173,14 @@ func (p *Process) Kill(ctx context.Context) error {
 	if !life.Running() {
 		return os.ErrProcessDone
 	}
-	defer p.system.Note(p.name, Killed) // it may send until it is gone
+	defer p.supervisor.Note(p.name, Killed) // it may send until it is gone
 	return killAll(ctx, life, relatives(life))
 }
 
-// KillChild ends only the process that [System.Owner] found below this one, as the kernel does when
+// KillChild ends only the process that [Supervisor.Owner] found below this one, as the kernel does when
 // memory runs out.
 func (p *Process) KillChild(ctx context.Context, pid int) error {
-	defer p.system.Note(p.name, Killed)
+	defer p.supervisor.Note(p.name, Killed)
 	err := syscall.Kill(pid, syscall.SIGKILL)
 	for ctx.Err() == nil && !guardian.Ended(pid) {
 		time.Sleep(time.Millisecond)
@@ -229,7 +196,7 @@ func (p *Process) Halt(ctx context.Context) error {
 
 // Pause stops the process and all its children from running.
 func (p *Process) Pause(ctx context.Context) error {
-	p.system.Note(p.name, Paused)
+	p.supervisor.Note(p.name, Paused)
 	life := p.current()
 	defer signalAll(relatives(life), syscall.SIGSTOP)
 	return life.Pause(ctx)
@@ -237,7 +204,7 @@ func (p *Process) Pause(ctx context.Context) error {
 
 // Resume lets them run again.
 func (p *Process) Resume(ctx context.Context) error {
-	defer p.system.Note(p.name, Resumed)
+	defer p.supervisor.Note(p.name, Resumed)
 	life := p.current()
 	defer signalAll(relatives(life), syscall.SIGCONT)
 	return life.Resume(ctx)
@@ -257,14 +224,14 @@ func (p *Process) TerminateAnd(ctx context.Context, now func()) error {
 	p.mu.Lock()
 	p.terminated = life
 	p.mu.Unlock()
-	p.system.Note(p.name, Terminated)
+	p.supervisor.Note(p.name, Terminated)
 	now()
 	began := time.Now()
 	if err := life.End(ctx, syscall.SIGTERM, stopTimeout); err != nil {
 		return err
 	}
 	if time.Since(began) >= stopTimeout {
-		p.system.Note(p.name, KilledAfterTerm)
+		p.supervisor.Note(p.name, KilledAfterTerm)
 	}
 	return killAll(ctx, life, left)
 }
@@ -279,7 +246,7 @@ func (p *Process) KeepDown(ctx context.Context) (release func(), err error) {
 	if errors.Is(err, os.ErrProcessDone) {
 		err = nil // it has ended by itself at that moment
 	}
-	p.system.Note(p.name, KeptDown)
+	p.supervisor.Note(p.name, KeptDown)
 	return sync.OnceFunc(p.starting.Unlock), err
 }
 

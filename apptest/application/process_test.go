@@ -33,7 +33,7 @@ func TestProcessGetsSIGTERMItself(t *testing.T) {
 		s, err := m.Start(t.Context(), file, "run", t.TempDir(), 1, 1)
 		require.NoError(t, err)
 		testwait.Until(t, func() bool { _, err := os.Stat(inside("ready")); return err == nil }, "%s is ready", run)
-		require.NoError(t, s.Processes()[0].Terminate(t.Context()))
+		require.NoError(t, s.Supervisor.Processes()[0].Terminate(t.Context()))
 		require.FileExists(t, inside("said"), run)
 		require.NoError(t, s.Close(t.Context()))
 		require.NoError(t, m.Close(t.Context()))
@@ -46,14 +46,14 @@ func TestOnlyAProcessWithoutSIGTERMEndsByItself(t *testing.T) {
 	require.NoError(t, err)
 	s, err := m.Start(t.Context(), file, "run", t.TempDir(), 1, 1)
 	require.NoError(t, err)
-	worker := s.Processes()[0]
+	worker := s.Supervisor.Processes()[0]
 	require.NoError(t, worker.Terminate(t.Context()))
-	testwait.Until(t, func() bool { return len(s.Events()) == 4 }, "the worker is started again")
-	require.Equal(t, endedAfterTerm+"signal: terminated", s.Events()[2].What)
+	testwait.Until(t, func() bool { return len(s.Supervisor.Events()) == 4 }, "the worker is started again")
+	require.Equal(t, endedAfterTerm+"signal: terminated", s.Supervisor.Events()[2].What)
 
 	require.NoError(t, syscall.Kill(worker.current().PID(), syscall.SIGTERM))
-	testwait.Until(t, func() bool { return len(s.Events()) > 4 }, "the worker ends")
-	require.Equal(t, Ended+"signal: terminated", s.Events()[4].What)
+	testwait.Until(t, func() bool { return len(s.Supervisor.Events()) > 4 }, "the worker ends")
+	require.Equal(t, Ended+"signal: terminated", s.Supervisor.Events()[4].What)
 	require.NoError(t, s.Close(t.Context()))
 	require.NoError(t, m.Close(t.Context()))
 }
@@ -67,7 +67,7 @@ func TestProcessThatMayNotBeKilledHasNoCopies(t *testing.T) {
 	s, err := m.Start(t.Context(), file, "run", t.TempDir(), 1, 2)
 	require.NoError(t, err)
 	var names []string
-	for _, p := range s.Processes() {
+	for _, p := range s.Supervisor.Processes() {
 		names = append(names, p.Name())
 	}
 	require.Equal(t, []string{"clock", "worker", "worker-2"}, names)

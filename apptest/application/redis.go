@@ -20,8 +20,8 @@ import (
 	"mailproof/harness/infra/guardian"
 )
 
-func (s *System) startRedis(ctx context.Context, env map[string]string) error {
-	port, err := s.servicePort(Redis)
+func (s *serviceSet) startRedis(ctx context.Context, env map[string]string) error {
+	port, err := s.origin.servicePort(Redis)
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func (s *System) startRedis(ctx context.Context, env map[string]string) error {
 		return err
 	}
 	persists := "no"
-	if s.watch != nil {
+	if s.proxies != nil {
 		persists = "yes"
 	}
 	env["REDIS_URL"], env["REDIS_HOST"], env["REDIS_PORT"] = "redis://"+infra.Loopback(port)+"/0", "127.0.0.1", strconv.Itoa(port)
@@ -42,12 +42,12 @@ func (s *System) startRedis(ctx context.Context, env map[string]string) error {
 			Args: []string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", persists, "--appendfsync", "no", "--protected-mode", "no", "--rdbcompression", "no"},
 		}
 	})
-	if err == nil && s.saves {
+	if err == nil && s.origin.saves {
 		before, err := redisSettings(ctx, server)
 		server.flush = func(ctx context.Context, v *saving) error { return dumpRedis(ctx, server, before, v) }
 		return err
 	}
-	if err != nil || !s.restored {
+	if err != nil || !s.origin.restored {
 		return err
 	}
 	commands, err := os.ReadFile(filepath.Join(server.data(), expiringKeys))

@@ -79,10 +79,10 @@ func TestEveryWayToSendLeadsToTheFake(t *testing.T) {
 		"echo Subject: Hello | sendmail",
 		"echo Subject: Hello | env -i /usr/sbin/sendmail",
 	} {
-		require.NoError(t, s.Run(t.Context(), "order", line+" ann@shop.test"))
-		require.EqualValues(t, i+1, s.SMTP.Totals().Stored, line)
+		require.NoError(t, s.Shell.Run(t.Context(), "order", line+" ann@shop.test"))
+		require.EqualValues(t, i+1, s.Mail.SMTP.Totals().Stored, line)
 	}
-	_, plainer := s.Plainer()
+	_, plainer := s.Diagnosis.Plainer()
 	require.False(t, plainer)
 }
 
@@ -91,8 +91,8 @@ func TestMailServerOfTheMachineGetsNothing(t *testing.T) {
 		return
 	}
 	// Only in these mounts, the machine has a mail server whose sendmail is a link, as that of Exim is.
-	machine, programs := new(System), t.TempDir()
-	defer func() { require.NoError(t, machine.forgetFolders()) }()
+	machine, programs := new(mounts), t.TempDir()
+	defer func() { require.NoError(t, machine.close()) }()
 	require.NoError(t, os.WriteFile(filepath.Join(programs, "exim4"), []byte("#!/bin/sh\necho \"$*\" | tee /var/spool/exim4/email\n"), 0o755))
 	require.NoError(t, os.Symlink("exim4", filepath.Join(programs, "sendmail")))
 	require.NoError(t, machine.mount(programs, "/usr/sbin", "", syscall.MS_BIND, ""))
@@ -101,11 +101,11 @@ func TestMailServerOfTheMachineGetsNothing(t *testing.T) {
 
 	s, end, err := startIn(t, loadIn(t, "", nil))
 	require.NoError(t, err)
-	said, err := s.Output(t.Context(), `set -e; /usr/sbin/sendmail a@shop.test; sendmail -C /etc/passwd b@shop.test
+	said, err := s.Shell.Output(t.Context(), `set -e; /usr/sbin/sendmail a@shop.test; sendmail -C /etc/passwd b@shop.test
 		/usr/sbin/exim4 direct; sendmail -C . own`)
 	require.NoError(t, err)
 	require.Equal(t, "direct\n-C . own", said, "a mail server under test still runs")
-	require.EqualValues(t, 2, s.SMTP.Totals().Stored)
+	require.EqualValues(t, 2, s.Mail.SMTP.Totals().Stored)
 	end()
 	require.NoFileExists(t, "/var/spool/exim4/email")
 	link, err := os.Readlink(usualSendmail)
@@ -117,18 +117,18 @@ func TestClientWithItsOwnStoreIsNotOfferedSTARTTLSAgain(t *testing.T) {
 	const send = "python3 send.py own-store $SMTP_HOST $SMTP_PORT ann@shop.test"
 	s, end, err := startIn(t, loadIn(t, "", nil))
 	require.NoError(t, err)
-	require.Error(t, s.Run(t.Context(), "order", send))
-	require.Eventually(t, func() bool { return len(s.SMTP.FailedHandshakes()) > 0 }, readyTimeout, poll)
+	require.Error(t, s.Shell.Run(t.Context(), "order", send))
+	require.Eventually(t, func() bool { return len(s.Mail.SMTP.FailedHandshakes()) > 0 }, readyTimeout, poll)
 	end()
-	require.Contains(t, strings.Join(s.Seen(), "\n"), "handshake at $SMTP_PORT failed")
-	f, plainer := s.Plainer()
+	require.Contains(t, strings.Join(s.Diagnosis.Seen(), "\n"), "handshake at $SMTP_PORT failed")
+	f, plainer := s.Diagnosis.Plainer()
 	require.True(t, plainer)
 
 	s, end, err = startIn(t, f)
 	require.NoError(t, err)
 	defer end()
-	require.NoError(t, s.Run(t.Context(), "order", send))
-	_, plainer = s.Plainer()
+	require.NoError(t, s.Shell.Run(t.Context(), "order", send))
+	_, plainer = s.Diagnosis.Plainer()
 	require.False(t, plainer)
 }
 
@@ -138,7 +138,7 @@ func TestApplicationGetsTheFixedPortThatItListensOn(t *testing.T) {
 	}
 	s, _, err := startIn(t, loadIn(t, `processes: {web: {run: python3 -m http.server -b 127.0.0.1 1025, ready: "http://127.0.0.1:1025/"}}`, nil))
 	require.ErrorContains(t, err, "cannot listen")
-	f, plainer := s.Plainer()
+	f, plainer := s.Diagnosis.Plainer()
 	require.True(t, plainer)
 	_, end, err := startIn(t, f)
 	require.NoError(t, err)
@@ -151,21 +151,21 @@ func TestLogsAreKeptAndWhatWasSeenIsNamed(t *testing.T) {
 	}
 	s, end, err := startIn(t, loadIn(t, "env: {KEY: 'abc$$def1'}", texts{"log/development.txt": "address already in use\n"}))
 	require.NoError(t, err)
-	require.NoError(t, s.Run(t.Context(), "order", `echo "$KEY" >> log/development.txt; echo no MAIL_FROM > "$RUN_DIR/app.log"; echo x > shop.db
+	require.NoError(t, s.Shell.Run(t.Context(), "order", `echo "$KEY" >> log/development.txt; echo no MAIL_FROM > "$RUN_DIR/app.log"; echo x > shop.db
 		python3 -c "import os, urllib.request; urllib.request.urlopen(os.environ['RESEND_BASE_URL'] + '/v3/templates', b'{}')"
 		python3 send.py plain 127.0.0.1 2525 ann@shop.test; true`))
-	require.NoError(t, s.Run(t.Context(), "order", `python3 -c "import socket; socket.socket(socket.AF_UNIX).bind('$RUN_DIR/' + 'x' * 30)"`), "room for the name of a socket")
-	_, plainer := s.Plainer()
+	require.NoError(t, s.Shell.Run(t.Context(), "order", `python3 -c "import socket; socket.socket(socket.AF_UNIX).bind('$RUN_DIR/' + 'x' * 30)"`), "room for the name of a socket")
+	_, plainer := s.Diagnosis.Plainer()
 	require.False(t, plainer, "the log said that before the test")
-	require.Eventually(t, func() bool { return strings.Contains(strings.Join(s.Seen(), "\n"), "smtp-ports: [2525]") }, readyTimeout, poll)
+	require.Eventually(t, func() bool { return strings.Contains(strings.Join(s.Diagnosis.Seen(), "\n"), "smtp-ports: [2525]") }, readyTimeout, poll)
 	end()
 	for name, want := range (texts{"written/log/development.txt": "abc$def1\n", "data/app.log": "no MAIL_FROM\n"}) {
-		kept, err := os.ReadFile(filepath.Join(s.dir, name))
+		kept, err := os.ReadFile(filepath.Join(s.Workspace.dir, name))
 		require.NoError(t, err)
 		require.Equal(t, want, string(kept))
 	}
-	require.NoFileExists(t, filepath.Join(s.dir, "written", "shop.db"))
-	seen := strings.Join(s.Seen(), "\n")
+	require.NoFileExists(t, filepath.Join(s.Workspace.dir, "written", "shop.db"))
+	seen := strings.Join(s.Diagnosis.Seen(), "\n")
 	require.Contains(t, seen, "no MAIL_FROM")
 	require.Contains(t, seen, "POST /v3/templates")
 }
@@ -176,7 +176,7 @@ func TestProcessMayNeedOneThatComesLater(t *testing.T) {
   db: touch "$RUN_DIR/db"`, nil))
 	require.NoError(t, err)
 	defer end()
-	require.Equal(t, "web", s.Processes()[0].Name(), "in the order of the file")
+	require.Equal(t, "web", s.Supervisor.Processes()[0].Name(), "in the order of the file")
 }
 
 func TestServicesAnswerAndHaveTheVariablesThatLoadAccepts(t *testing.T) {
@@ -199,9 +199,9 @@ for reply in ask(1, struct.pack("<IIB23x", 0x8208, 1 << 24, 45) + b"shop\0\0" + 
 	s, end, err := startIn(t, f)
 	require.NoError(t, err)
 	defer end()
-	require.NoError(t, s.Run(t.Context(), "prepare", "python3 client.py"))
+	require.NoError(t, s.Shell.Run(t.Context(), "prepare", "python3 client.py"))
 	for name := range f.givenNames() {
-		require.NotEmpty(t, s.variables[name], name)
+		require.NotEmpty(t, s.Shell.variables[name], name)
 	}
 }
 

@@ -83,8 +83,8 @@ func (f *front) close() (err error) {
 	return err
 }
 
-// watch is the proxies of a system. A nil one has none.
-type watch struct {
+// Proxies stand before the databases and queues of a watched system. A nil one has none.
+type Proxies struct {
 	services []Service
 	jobs     *joblog.Log
 	hooks    atomic.Pointer[wire.Hooks]
@@ -97,7 +97,7 @@ type watch struct {
 	statements statementLog
 }
 
-func (w *watch) keepsDown(name string) (down bool) {
+func (w *Proxies) keepsDown(name string) (down bool) {
 	if w != nil {
 		_, down = w.keptDown.Load(name)
 	}
@@ -107,27 +107,27 @@ func (w *watch) keepsDown(name string) (down bool) {
 // StartWatched is [Machine.Start] with a proxy before each service. The services keep their data
 // when they are killed.
 func (m *Machine) StartWatched(ctx context.Context, f File, name, dir string, seed uint64, copies int) (*System, error) {
-	w := &watch{unseen: map[string]wire.Conn{}, jobs: joblog.From(ctx)}
+	w := &Proxies{unseen: map[string]wire.Conn{}, jobs: joblog.From(ctx)}
 	w.hooks.Store(new(wire.Hooks))
 	return m.start(ctx, f, name, dir, seed, copies, w)
 }
 
 // Services lists those of a watched system.
-func (s *System) Services() []Service {
-	if s.watch == nil {
+func (w *Proxies) Services() []Service {
+	if w == nil {
 		return nil
 	}
-	return slices.Clone(s.watch.services)
+	return slices.Clone(w.services)
 }
 
 // Watch replaces the hooks Before, After, Statement, HoldPipelines and Unseen of all proxies. The old and the new Unseen also
 // learn of all that was unseen so far: a pool opens its connections before the first order.
-func (s *System) Watch(hooks wire.Hooks) {
-	old := s.watch.hooks.Swap(&hooks)
-	s.watch.mu.Lock()
-	unseen := maps.Clone(s.watch.unseen)
-	s.watch.mu.Unlock()
-	for _, service := range s.watch.services {
+func (w *Proxies) Watch(hooks wire.Hooks) {
+	old := w.hooks.Swap(&hooks)
+	w.mu.Lock()
+	unseen := maps.Clone(w.unseen)
+	w.mu.Unlock()
+	for _, service := range w.services {
 		if why := service.front.missed(); why != "" {
 			unseen[service.Name+": "+why] = wire.Conn{}
 		}
@@ -141,23 +141,6 @@ func (s *System) Watch(hooks wire.Hooks) {
 	}
 }
 
-// AwaitReady returns when each process that has ready answers, and each container has the ports
-// that it had without a fault.
-func (s *System) AwaitReady(ctx context.Context) error {
-	for _, p := range s.Processes() {
-		err := await(ctx, func() bool {
-			if c, ok := p.current().(*container); ok {
-				return p.halted.Err() != nil || c.isBack(s.machine.roles[p.service].ports)
-			}
-			return p.Ready == "" || answers(ctx, p.Ready)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // await returns when it is so.
 func await(ctx context.Context, so func() bool) error {
 	for !so() {
@@ -169,7 +152,7 @@ func await(ctx context.Context, so func() bool) error {
 }
 
 // add puts a proxy before a server, and returns its address. listener may be nil.
-func (w *watch) add(s Service, server string, listener net.Listener) (address string, err error) {
+func (w *Proxies) add(s Service, server string, listener net.Listener) (address string, err error) {
 	s.front = new(front)
 	if address, err = w.startProxy(s.front, wire.Config{Protocol: wire.Protocol(s.Name), Server: server, Listener: listener}); err != nil {
 		return "", fmt.Errorf("proxy of %s: %w", s.Name, err)
@@ -179,7 +162,7 @@ func (w *watch) add(s Service, server string, listener net.Listener) (address st
 }
 
 // startProxy adds one to a front, and returns its address.
-func (w *watch) startProxy(f *front, c wire.Config) (string, error) {
+func (w *Proxies) startProxy(f *front, c wire.Config) (string, error) {
 	call := func(hook func(context.Context, wire.Step) wire.Action, ctx context.Context, step wire.Step) wire.Action {
 		if hook == nil {
 			return wire.Pass
@@ -224,15 +207,15 @@ func (w *watch) startProxy(f *front, c wire.Config) (string, error) {
 }
 
 // address returns the one at which the application reaches a node.
-func (w *watch) address(name string, node infra.Node, server string) (string, error) {
+func (w *Proxies) address(name string, node infra.Node, server string) (string, error) {
 	if w == nil {
 		return server, nil
 	}
 	return w.add(Service{Name: name, Kill: node.Kill, Restart: node.Restart, Pause: node.Pause, Resume: node.Resume}, server, nil)
 }
 
-// url is [watch.address] for a URL.
-func (w *watch) url(name string, node infra.Node, server string) (*url.URL, error) {
+// url is [Proxies.address] for a URL.
+func (w *Proxies) url(name string, node infra.Node, server string) (*url.URL, error) {
 	at, err := url.Parse(server)
 	if err == nil {
 		at.Host, err = w.address(name, node, at.Host)
@@ -240,7 +223,7 @@ func (w *watch) url(name string, node infra.Node, server string) (*url.URL, erro
 	return at, err
 }
 
-func (w *watch) close() (err error) {
+func (w *Proxies) close() (err error) {
 	if w != nil {
 		for _, s := range w.services {
 			err = errors.Join(err, s.front.close())

@@ -32,14 +32,14 @@ const maxStatements, maxStatementAddresses = 2000, 50
 
 var emailAddress = regexp.MustCompile(`[\w.+-]{1,64}@[\w.-]{1,255}`)
 
-// statementLog collects what the proxies report. The mutex of its [watch] guards it.
+// statementLog collects what the proxies report. The mutex of its [Proxies] guards it.
 type statementLog struct {
 	all    []Statement       // that failed or deleted rows
 	writes []Statement       // the first that changed rows
 	failed map[[4]string]int // the index of each failure
 }
 
-func (w *watch) noteResult(r wire.Result) {
+func (w *Proxies) noteResult(r wire.Result) {
 	addresses := emailAddress.FindAllString(strings.ToLower(r.Error+" "+r.Detail+" "+string(r.Data)), maxStatementAddresses)
 	slices.Sort(addresses)
 	addresses = slices.Compact(addresses)
@@ -74,21 +74,21 @@ func (w *watch) noteResult(r wire.Result) {
 }
 
 // Statements lists those of a watched system that have failed or deleted rows so far.
-func (s *System) Statements() []Statement {
-	if s.watch == nil {
+func (w *Proxies) Statements() []Statement {
+	if w == nil {
 		return nil
 	}
-	s.watch.mu.Lock()
-	defer s.watch.mu.Unlock()
-	return slices.Clone(s.watch.statements.all)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.statements.all)
 }
 
 // Writes lists the first statements of a watched system that have changed rows.
-func (s *System) Writes() []Statement {
-	if s.watch == nil {
+func (w *Proxies) Writes() []Statement {
+	if w == nil {
 		return nil
 	}
-	s.watch.mu.Lock()
-	defer s.watch.mu.Unlock()
-	return slices.Clone(s.watch.statements.writes)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.statements.writes)
 }

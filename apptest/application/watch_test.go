@@ -17,12 +17,12 @@ func TestAWatcherLearnsWhatWasUnseenBeforeItCame(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = server.Close() }()
-	s := &System{watch: &watch{unseen: map[string]wire.Conn{}}}
-	s.watch.hooks.Store(new(wire.Hooks))
-	address, err := s.watch.add(Service{Name: Redis}, server.Addr().String(), nil)
+	proxies := &Proxies{unseen: map[string]wire.Conn{}}
+	proxies.hooks.Store(new(wire.Hooks))
+	address, err := proxies.add(Service{Name: Redis}, server.Addr().String(), nil)
 	require.NoError(t, err)
-	defer func() { require.NoError(t, s.watch.close()) }()
-	require.Contains(t, s.Services()[0].Uncut(), "no connection")
+	defer func() { require.NoError(t, proxies.close()) }()
+	require.Contains(t, proxies.Services()[0].Uncut(), "no connection")
 
 	client, err := net.Dial("tcp", address)
 	require.NoError(t, err)
@@ -34,15 +34,15 @@ func TestAWatcherLearnsWhatWasUnseenBeforeItCame(t *testing.T) {
 	defer func() { _ = accepted.Close() }()
 	_, err = io.ReadFull(accepted, make([]byte, 3))
 	require.NoError(t, err)
-	require.Empty(t, s.Services()[0].Uncut())
+	require.Empty(t, proxies.Services()[0].Uncut())
 
 	var told []string
-	s.Watch(wire.Hooks{Unseen: func(_ wire.Conn, why string) { told = append(told, why) }})
+	proxies.Watch(wire.Hooks{Unseen: func(_ wire.Conn, why string) { told = append(told, why) }})
 	require.Len(t, told, 1)
 	require.Contains(t, told[0], "encrypted")
 
-	s.Services()[0].front.around = func() string { return "web goes around" }
-	s.Watch(wire.Hooks{})
+	proxies.Services()[0].front.around = func() string { return "web goes around" }
+	proxies.Watch(wire.Hooks{})
 	require.Contains(t, told, "redis: web goes around", "the watcher that leaves learns it too")
-	require.Equal(t, "web goes around", s.Services()[0].Uncut())
+	require.Equal(t, "web goes around", proxies.Services()[0].Uncut())
 }

@@ -106,9 +106,9 @@ type scriptedServer interface {
 
 func (a *Application) server() scriptedServer {
 	if a.HTTP {
-		return a.Resend
+		return a.Mail.Resend
 	}
-	return a.SMTP
+	return a.Mail.SMTP
 }
 
 // over returns what fits the application's way of sending.
@@ -240,7 +240,7 @@ func (r *armed) until(ctx context.Context, idle time.Duration, so func() bool) e
 	return nil
 }
 
-func (r *armed) stored() int { return int(r.SMTP.Totals().Stored + r.Resend.Totals().Stored) }
+func (r *armed) stored() int { return int(r.Mail.SMTP.Totals().Stored + r.Mail.Resend.Totals().Stored) }
 
 // held returns the oldest session that the rules hold and that fits, if there is one now.
 func (r *armed) held(fits func(script.Hold) bool) (script.Hold, bool) {

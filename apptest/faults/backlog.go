@@ -39,9 +39,9 @@ func (w *stepWatch) breakBacklog(ctx context.Context, way string) error {
 	b, hooks := &backlog{stepWatch: w, way: way, last: map[call]int{}, next: between}, w.hooks()
 	hooks.Before = func(ctx context.Context, s wire.Step) wire.Action { return b.meet(ctx, s, false) }
 	hooks.After = func(ctx context.Context, s wire.Step) wire.Action { return b.meet(ctx, s, true) }
-	w.Watch(hooks)
+	w.Proxies.Watch(hooks)
 	pause := 2*w.Quiet + slowStep
-	for _, p := range w.Processes() {
+	for _, p := range w.Supervisor.Processes() {
 		pause = max(pause, p.Again+2*w.Quiet)
 	}
 	if w.until(ctx, w.Wait, func() bool { return w.stored() > 0 && w.Ordered() }) == nil {

@@ -48,7 +48,7 @@ func cancelledWhileDown(a *Application, p Params) Outage {
 }
 
 func (a *Application) stoppableSenders() ([]*application.Process, error) {
-	senders := slices.DeleteFunc(a.Processes(), func(p *application.Process) bool { return !slices.Contains(a.Senders, p.Name()) })
+	senders := slices.DeleteFunc(a.Supervisor.Processes(), func(p *application.Process) bool { return !slices.Contains(a.Senders, p.Name()) })
 	if len(senders) == 0 {
 		return nil, Inapplicable("none of the processes was seen to send")
 	}

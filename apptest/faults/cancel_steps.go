@@ -20,8 +20,8 @@ const CancelledAtStep = "cancelled-at-step"
 func cancelledAtEachStep(a *Application, p Params) Outage {
 	return arm(a, p, nil, func(ctx context.Context, r *armed) (Witness, error) {
 		w := newStepWatch(r)
-		r.Watch(w.hooks())
-		defer r.Watch(wire.Hooks{})
+		r.Proxies.Watch(w.hooks())
+		defer r.Proxies.Watch(wire.Hooks{})
 		defer r.holdNoMore(ctx, 0)
 		r.Broken(Breaks{}) // the steps were seen, but none is broken
 		if err := w.learn(ctx); err != nil {

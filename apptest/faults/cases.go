@@ -208,7 +208,7 @@ func (w *stepWatch) spring(ctx context.Context, s wire.Step, answered bool) wire
 	case t.way == StepFails:
 		return wire.Fail
 	case t.kills() && p == nil:
-		t.err = w.KillOneOff(context.WithoutCancel(ctx), s.Conn.Client.Addr())
+		t.err = w.Project.KillOneOff(context.WithoutCancel(ctx), s.Conn.Client.Addr())
 		(<-t.order).Kill()
 	case t.kills():
 		t.err = p.Kill(context.WithoutCancel(ctx))
@@ -223,7 +223,7 @@ func (w *stepWatch) holdsPipelines() (holds bool) {
 
 // got counts the emails that a customer has.
 func (a *Application) got(customer string) (n int) {
-	for _, row := range a.Ledger() {
+	for _, row := range a.Mail.Ledger() {
 		if row.Stored && strings.EqualFold(row.Recipient, customer) {
 			n++
 		}
@@ -244,9 +244,9 @@ func (r *armed) heldBut(seen map[int64]bool) (script.Hold, bool) {
 func watching(a *Application, p Params, rules []script.Rule, act func(*stepWatch, context.Context) error) Outage {
 	return arm(a, p, rules, func(ctx context.Context, r *armed) (Witness, error) {
 		w := newStepWatch(r)
-		r.Watch(w.hooks())
+		r.Proxies.Watch(w.hooks())
 		err := act(w, ctx)
-		r.Watch(wire.Hooks{})
+		r.Proxies.Watch(wire.Hooks{})
 		r.holdNoMore(ctx, 0)
 		var breaks Breaks
 		w.locked(func() { breaks = w.breaks })
@@ -298,7 +298,7 @@ func eachStep(way string) maker {
 			case StepSlow:
 				hooks.Statement = w.noteReader
 			}
-			w.Watch(hooks)
+			w.Proxies.Watch(hooks)
 			if err := w.learn(ctx); err != nil {
 				return err
 			}
@@ -420,7 +420,7 @@ const NoCustomerLeft = "no customer was left; raise orders"
 func (w *stepWatch) try(ctx context.Context, t *trap) (c Case, stuck bool, err error) {
 	c = Case{Label: t.Label(), Rejected: t.rejects}
 	email, again := w.NextCustomer(), time.Duration(0)
-	for _, p := range w.Processes() {
+	for _, p := range w.Supervisor.Processes() {
 		if w.Equal.nameOf(p) != t.Process {
 			continue
 		}
@@ -495,7 +495,7 @@ func (w *stepWatch) try(ctx context.Context, t *trap) (c Case, stuck bool, err e
 // hasRecorded reports whether the sender has steps after its last email, and has taken each since a customer's last copy.
 func (w *stepWatch) hasRecorded(customer string) (has bool) {
 	var sent int64
-	for _, row := range w.Ledger() {
+	for _, row := range w.Mail.Ledger() {
 		if row.Stored && strings.EqualFold(row.Recipient, customer) {
 			sent = max(sent, row.StoredAt)
 		}
@@ -600,7 +600,7 @@ func (w *stepWatch) drained(ctx context.Context, c Case, step Step, left int, be
 	if w.customersLeft() > left {
 		return w.stillSends(ctx, w.NextCustomer())
 	}
-	if done || !slices.ContainsFunc(w.Processes(), func(p *application.Process) bool { return p.Name() == step.Process && (c.Sends || p.Ready == "") }) {
+	if done || !slices.ContainsFunc(w.Supervisor.Processes(), func(p *application.Process) bool { return p.Name() == step.Process && (c.Sends || p.Ready == "") }) {
 		return true
 	}
 	served := func() bool { return w.Served(c.Customers[0]) }
@@ -633,5 +633,5 @@ func (w *stepWatch) noteWork(s wire.Step) {
 func (w *stepWatch) recovered(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, w.Wait)
 	defer cancel()
-	return w.AwaitReady(ctx) == nil
+	return w.Supervisor.AwaitReady(ctx) == nil
 }

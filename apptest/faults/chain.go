@@ -88,8 +88,8 @@ func Chained(chains []Chain, proxies bool) Kind {
 			all.kinds[k.Name] = k
 		}
 		if proxies {
-			r.Watch(wire.Hooks{Before: all.hook(false), After: all.hook(true), Unseen: all.hooks().Unseen})
-			defer r.Watch(wire.Hooks{})
+			r.Proxies.Watch(wire.Hooks{Before: all.hook(false), After: all.hook(true), Unseen: all.hooks().Unseen})
+			defer r.Proxies.Watch(wire.Hooks{})
 		}
 		return all.run(ctx, chains)
 	}
@@ -154,7 +154,7 @@ func (c *chain) run(ctx context.Context) error {
 	c.ctx, c.open = ctx, open
 	served, affected := c.begin()
 	again := time.Duration(0)
-	for _, p := range c.Processes() {
+	for _, p := range c.Supervisor.Processes() {
 		again = max(again, p.Again)
 	}
 	c.locked(func() { c.changed = time.Now() })

@@ -14,7 +14,7 @@ import (
 
 func TestDisconnectedEndsConnectionsBeforeTheDataAndAfterThe250(t *testing.T) {
 	server := smtp.New(t)
-	a := &Application{System: &application.System{SMTP: server}}
+	a := &Application{System: &application.System{Mail: &application.Mail{SMTP: server}}}
 	outage := disconnected(a, Params{ID: "disconnected"})
 	require.NoError(t, outage.Prepare(t.Context()))
 	send := func() error {

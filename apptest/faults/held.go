@@ -72,12 +72,12 @@ func (a *Application) unread(hold script.Hold) int {
 	if a.HTTP {
 		return 0
 	}
-	return a.SMTP.Unread(hold.Session)
+	return a.Mail.SMTP.Unread(hold.Session)
 }
 
 // attemptsLike counts those with the recipient and the subject of a held one, at any server.
 func (a *Application) attemptsLike(hold script.Hold) int {
-	rows := slices.Concat(a.SMTP.Ledger(), a.Resend.Ledger())
+	rows := slices.Concat(a.Mail.SMTP.Ledger(), a.Mail.Resend.Ledger())
 	i := slices.IndexFunc(rows, func(row ledger.Attempt) bool { return row.ID == hold.Attempt && row.HTTP() == a.HTTP })
 	if i < 0 {
 		return 0

@@ -138,8 +138,8 @@ func (a *Application) hasBacklog(l line) bool {
 
 // hasAccepted reports whether the mail server has accepted an email of the line, and has said so.
 func (a *Application) hasAccepted(l line) bool {
-	return slices.ContainsFunc(a.Ledger(), func(row ledger.Attempt) bool {
-		customer := a.Customer(row.Recipient)
+	return slices.ContainsFunc(a.Mail.Ledger(), func(row ledger.Attempt) bool {
+		customer := a.Mail.Customer(row.Recipient)
 		inLine := customer == l.ahead || slices.Contains(l.behind, customer)
 		return inLine && row.Stored && row.ReplyWritten
 	})

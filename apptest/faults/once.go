@@ -81,7 +81,7 @@ func atSender(text string, m moment, lasts time.Duration, do func(s *strike, fro
 	return &Once{Aim: AtSender, Lasts: lasts, arm: func(s *strike) {
 		s.atEmail(s.hold(m), func(h script.Hold, release func()) {
 			from, begun := sender{release: release}, false
-			if from.Process, from.child = s.Owner(h.Peer); from.Process != nil && (from.Program.Kill || s.Compose) {
+			if from.Process, from.child = s.Supervisor.Owner(h.Peer); from.Process != nil && (from.Program.Kill || s.Compose) {
 				s.ended(do(s, from, func() {
 					begun = true
 					s.locked(func() { s.Target = from.Name() })
@@ -168,7 +168,7 @@ func atTime(aim Aim, lasts time.Duration, start func(*strike) (end func())) *Onc
 }
 
 func killTarget(s *strike) func() {
-	all := s.Processes()
+	all := s.Supervisor.Processes()
 	err := os.ErrProcessDone
 	if i := slices.IndexFunc(all, func(p *application.Process) bool { return p.Name() == s.Target && p.Program.Kill }); i >= 0 {
 		err = all[i].Kill(s.ctx)
@@ -183,8 +183,8 @@ func killTarget(s *strike) func() {
 
 func serviceGone(way string) func(*strike) func() {
 	return func(s *strike) func() {
-		i := slices.IndexFunc(s.Services(), func(service application.Service) bool { return service.Name == s.Target })
-		if i < 0 || whyNotAway(s.Services()[i], way) != "" {
+		i := slices.IndexFunc(s.Proxies.Services(), func(service application.Service) bool { return service.Name == s.Target })
+		if i < 0 || whyNotAway(s.Proxies.Services()[i], way) != "" {
 			s.passOn()
 			return nil
 		}
@@ -193,7 +193,7 @@ func serviceGone(way string) func(*strike) func() {
 			s.passOn()
 			return nil
 		}
-		back, err := s.sendAway(s.ctx, s.Services()[i], way)
+		back, err := s.sendAway(s.ctx, s.Proxies.Services()[i], way)
 		s.failed(err)
 		s.begins("%s %s", s.Target, ServiceIs(way))
 		return func() {

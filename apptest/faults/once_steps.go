@@ -87,7 +87,7 @@ func (a *chaining) hook(answered bool) func(context.Context, wire.Step) wire.Act
 
 // label is the same for all copies of a process, and for those that are equal.
 func (a *chaining) label(p *application.Process, s wire.Step) string {
-	all := a.Processes()
+	all := a.Supervisor.Processes()
 	if i := slices.IndexFunc(all, func(first *application.Process) bool {
 		return p != nil && first.Run == p.Run && strings.HasPrefix(p.Name(), first.Name()+"-")
 	}); i >= 0 {
@@ -134,8 +134,8 @@ func (s *strike) spring(ctx context.Context, p *application.Process, step string
 		s.cancel("after "+s.Target, "after "+s.Target)
 		return wire.Pass
 	case StepSlow:
-		s.Note(s.Target, StepHeld)
-		defer s.Note(s.Target, StepGoesOn)
+		s.Supervisor.Note(s.Target, StepHeld)
+		defer s.Supervisor.Note(s.Target, StepGoesOn)
 		s.begins("%s of %s is slow", step, process)
 		sleep.For(ctx, s.Lasts.D())
 		return wire.Pass

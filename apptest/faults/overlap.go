@@ -27,7 +27,7 @@ func overlap(a *Application, p Params) Outage {
 			return Witness{}, err
 		}
 		// Which process sends is not asked first: on a busy machine the answer may come after the last email.
-		looked, err := r.OneMoreOfEach(ctx)
+		looked, err := r.Supervisor.OneMoreOfEach(ctx)
 		if err != nil {
 			return Witness{}, err
 		}
@@ -51,7 +51,7 @@ func (r *armed) awaitSecond(ctx context.Context, looked func() bool) (Witness, e
 	err := r.until(ctx, r.Wait, func() bool {
 		if hold, ok := r.held(func(h script.Hold) bool { return !seen[h.ID] }); ok {
 			seen[hold.ID] = true
-			p, _ := r.Owner(hold.Peer)
+			p, _ := r.Supervisor.Owner(hold.Peer)
 			if stranger = stranger || p == nil && r.waits(hold); p != nil && !slices.Contains(senders, p) {
 				if i := slices.IndexFunc(senders, func(other *application.Process) bool { return other.Run == p.Run }); i >= 0 {
 					both = senders[i].Name() + " and " + p.Name()
@@ -69,7 +69,7 @@ func (r *armed) awaitSecond(ctx context.Context, looked func() bool) (Witness, e
 	case len(senders) == 0 && stranger:
 		return Witness{}, notAProcess
 	case len(senders) == 0:
-		senders = r.Processes()
+		senders = r.Supervisor.Processes()
 	}
 	if !slices.ContainsFunc(senders, func(p *application.Process) bool { return onlyOne(p) == nil }) {
 		return Witness{}, Inapplicable("there is only one of each process that sends: it has single: yes, kill: no or ready")

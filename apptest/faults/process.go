@@ -161,9 +161,9 @@ func (r *armed) doToSender(ctx context.Context, hold script.Hold, releaseOthers 
 		releaseOthers()
 	}}
 	defer from.release()
-	from.Process, from.child = r.Owner(hold.Peer)
+	from.Process, from.child = r.Supervisor.Owner(hold.Peer)
 	switch {
-	case from.Process == nil && r.HungUp(hold.Peer): // on a machine that is slower than the sender's time limit
+	case from.Process == nil && r.Supervisor.HungUp(hold.Peer): // on a machine that is slower than the sender's time limit
 		return Witness{}, ErrNoMoment
 	case from.Process == nil:
 		return Witness{}, notAProcess
@@ -220,7 +220,7 @@ func terminateSender(ctx context.Context, s sender) error {
 // each, the sender is killed. Every other process that may be killed is killed at one of them. So the
 // seed decides when, but not whom.
 func killedAtRandom(a *Application, p Params) Outage {
-	victims := slices.DeleteFunc(a.Processes(), func(p *application.Process) bool { return !p.Program.Kill })
+	victims := slices.DeleteFunc(a.Supervisor.Processes(), func(p *application.Process) bool { return !p.Program.Kill })
 	switch {
 	case len(victims) == 0:
 		return Outage{Unavailable: Skipped("no process may be killed")}
@@ -255,7 +255,7 @@ func (r *armed) killInTurn(ctx context.Context, victims []*application.Process, 
 		} else if err != nil {
 			return Witness{}, err
 		}
-		from, _ := r.Owner(hold.Peer)
+		from, _ := r.Supervisor.Owner(hold.Peer)
 		for j, p := range victims {
 			if p != from && j%moments != i {
 				continue

@@ -174,7 +174,7 @@ func batchPartlyFailed(a *Application, p Params) Outage {
 	return arm(a, p, batched.inTheMiddle(script.On(resendapi.StageEntry, script.Reply).Code(500)), func(ctx context.Context, r *armed) (Witness, error) {
 		var failed ledger.Attempt
 		err := r.until(ctx, r.Wait, func() bool {
-			for _, row := range r.Resend.Ledger() {
+			for _, row := range r.Mail.Resend.Ledger() {
 				if !row.Open() && row.Code >= 500 && slices.ContainsFunc(row.Rules, func(id string) bool { return r.ids[id] }) {
 					failed = row
 				}

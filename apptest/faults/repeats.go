@@ -37,12 +37,12 @@ func orderedTwice(a *Application, p Params) Outage {
 // orderedAtOnce also delays writes, so that both requests have read before either has written.
 func orderedAtOnce(a *Application, p Params) Outage {
 	o := orderedTwice(a, p)
-	if len(a.Services()) == 0 {
+	if len(a.Proxies.Services()) == 0 {
 		return o
 	}
 	prepare := o.Prepare
 	o.Prepare = func(ctx context.Context) error {
-		a.Watch(wire.Hooks{Before: holdWrites(a.Customers)})
+		a.Proxies.Watch(wire.Hooks{Before: holdWrites(a.Customers)})
 		return prepare(ctx)
 	}
 	return o

@@ -27,7 +27,7 @@ func eachService(way string) maker {
 		}
 		return watching(a, p, rules, func(w *stepWatch, ctx context.Context) error {
 			held := map[int64]bool{}
-			services := slices.DeleteFunc(a.Services(), func(s application.Service) bool { return !a.chosen(s.Name) || a.Settled.has(s.Name, false) })
+			services := slices.DeleteFunc(a.Proxies.Services(), func(s application.Service) bool { return !a.chosen(s.Name) || a.Settled.has(s.Name, false) })
 			for i, service := range services {
 				if why := w.whyNoLastEmail(ctx); why != "" && i == 0 {
 					return Skipped(why)
@@ -120,7 +120,7 @@ func (w *stepWatch) takeAway(ctx context.Context, s application.Service, way str
 		return c, nil
 	}
 	w.noteBacklog(s.Name, plan, l)
-	c.Customers = append([]string{w.Customer(h.Recipient)}, l.behind...)
+	c.Customers = append([]string{w.Mail.Customer(h.Recipient)}, l.behind...)
 	c.From = evidence.Now()
 	back, err := w.sendAway(ctx, s, way)
 	for ok := true; ok; h, ok = w.heldBut(held) {
@@ -195,9 +195,9 @@ func (a *Application) sendAway(ctx context.Context, s application.Service, way s
 		again, there = func(context.Context) error { s.Unreachable(false); return nil }, application.Reachable
 	}
 	err = away(ctx)
-	a.Note(s.Name, gone)
+	a.Supervisor.Note(s.Name, gone)
 	return func() (int64, error) {
 		err := again(context.WithoutCancel(ctx))
-		return a.Note(s.Name, there), err
+		return a.Supervisor.Note(s.Name, there), err
 	}, err
 }

@@ -95,7 +95,7 @@ func (r *armed) awaitBacklog(ctx context.Context, sent func() bool) error {
 	var slow time.Duration
 	looked := time.Now()
 	err := r.until(ctx, r.Wait, func() bool {
-		sending := r.SMTP.Totals().Open+r.Resend.Totals().Open > 0
+		sending := r.Mail.SMTP.Totals().Open+r.Mail.Resend.Totals().Open > 0
 		if sending {
 			slow += time.Since(looked)
 		}

@@ -161,7 +161,7 @@ func (w *stepWatch) locked(do func()) {
 
 // OnChange calls do with what each step carries that has changed a service. The services must stand behind proxies.
 func (a *Application) OnChange(do func(data []byte)) {
-	a.Watch(wire.Hooks{After: func(_ context.Context, s wire.Step) wire.Action {
+	a.Proxies.Watch(wire.Hooks{After: func(_ context.Context, s wire.Step) wire.Action {
 		if s.Effect == wire.Changed || s.Effect == wire.Unknown && !s.Empty {
 			do(s.Data)
 		}
@@ -178,7 +178,7 @@ func (w *stepWatch) owner(c wire.Conn) (p *application.Process) {
 	if w.locked(func() { p, known = w.owners[c] }); known {
 		return p
 	}
-	p, _ = w.Owner(c.Client.String())
+	p, _ = w.Supervisor.Owner(c.Client.String())
 	w.locked(func() {
 		if len(w.owners) >= mostKept {
 			clear(w.owners)
@@ -296,7 +296,7 @@ func (w *stepWatch) probe(ctx context.Context, email string) ([]sighting, error)
 	var mails []sighting
 	release := func() {
 		if h, ok := w.heldBut(released); ok {
-			p, _ := w.Owner(h.Peer)
+			p, _ := w.Supervisor.Owner(h.Peer)
 			handover := call{process: w.Equal.nameOf(p), service: TheMailServer, name: w.handoverName(h)}
 			mails = append(mails, sighting{call: handover, at: evidence.Now(), own: true})
 			w.server().Release(h.ID)
@@ -319,7 +319,7 @@ func (a *Application) handoverName(h script.Hold) string {
 	if !a.HTTP {
 		return "final dot"
 	}
-	for _, row := range a.Resend.Ledger() {
+	for _, row := range a.Mail.Resend.Ledger() {
 		if row.ID == h.Attempt {
 			return row.Route
 		}

@@ -137,10 +137,10 @@ func measure(ctx context.Context, system *application.System, dir string, wait t
 	var err error
 	for i := range calls {
 		for j := range calls[i] {
-			err = errors.Join(err, calls[i][j].count(system.Resend.Ledger()))
+			err = errors.Join(err, calls[i][j].count(system.Mail.Resend.Ledger()))
 		}
 	}
-	for _, sentence := range system.Unanswered() {
+	for _, sentence := range system.Diagnosis.Unanswered() {
 		err = errors.Join(err, errors.New(sentence))
 	}
 	return calls, err
@@ -171,7 +171,7 @@ func (c *call) struck() string { return c.To[len(c.To)/2] }
 
 func makeCalls(ctx context.Context, system *application.System, dir string, language int, calls *[]call, wait time.Duration) error {
 	for _, c := range *calls {
-		if _, err := system.Resend.AddRule(faults[c.Fault].rule.To(c.struck()).Times(1).Rule()); err != nil {
+		if _, err := system.Mail.Resend.AddRule(faults[c.Fault].rule.To(c.struck()).Times(1).Rule()); err != nil {
 			return err
 		}
 	}
@@ -186,7 +186,7 @@ func makeCalls(ctx context.Context, system *application.System, dir string, lang
 		return err
 	}
 	// Node looks for packages beside the script. The copy is thrown away with the run.
-	out, err := system.Output(ctx, fmt.Sprintf("cp %q . && exec %s %s %q %.0f", path, l.interpreter, l.script, path+".json", wait.Seconds()))
+	out, err := system.Shell.Output(ctx, fmt.Sprintf("cp %q . && exec %s %s %q %.0f", path, l.interpreter, l.script, path+".json", wait.Seconds()))
 	if err != nil {
 		return fmt.Errorf("%s: %w", l.name, err)
 	}

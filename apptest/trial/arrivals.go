@@ -58,12 +58,12 @@ func (ar *arrivals) missingBut(recipients ...string) int {
 
 // undisturbed reports whether each order so far has its emails, and nothing is broken or in progress.
 func (ar *arrivals) undisturbed() (so bool) {
-	m, rows, now := ar.plan.Model, ar.system.Ledger(), evidence.Now()
+	m, rows, now := ar.plan.Model, ar.system.Mail.Ledger(), evidence.Now()
 	unserved := func(o record.Order) bool {
 		return m.IsCustomer(o.Email) && (o.To == 0 || o.Failed != "" || m.Served(rows, o.Email) == 0)
 	}
 	ar.rec.update(func(r *facts.Record) { so = len(r.Cancels) == 0 && !slices.ContainsFunc(r.Orders, unserved) })
-	return so && !slices.ContainsFunc(rows, ledger.Attempt.Open) && facts.Healthy(ar.system.Events(), now-1, now) > 0
+	return so && !slices.ContainsFunc(rows, ledger.Attempt.Open) && facts.Healthy(ar.system.Supervisor.Events(), now-1, now) > 0
 }
 
 // await reports whether something has become so in time.
@@ -77,7 +77,7 @@ func (ar *arrivals) await(ctx context.Context, limit time.Duration, so func() bo
 }
 
 func (ar *arrivals) flooded() bool {
-	return ar.system.SMTP.Totals().Stored+ar.system.Resend.Totals().Stored >= mostBulk
+	return ar.system.Mail.SMTP.Totals().Stored+ar.system.Mail.Resend.Totals().Stored >= mostBulk
 }
 
 // awaitResumption reports whether an order after the fault has got its emails.
@@ -89,7 +89,7 @@ func (ar *arrivals) awaitResumption(ctx context.Context) bool {
 	}
 	later := facts.Filter(r.Orders, func(o record.Order) bool { return o.From > r.Repaired && o.Failed == "" && m.IsCustomer(o.Email) })
 	limit := m.Again + max(minResumeWait, 3*m.Latency)
-	return len(later) > 0 && ar.await(ctx, limit, func() bool { return m.Served(ar.system.Ledger(), later[len(later)-1].Email) != 0 })
+	return len(later) > 0 && ar.await(ctx, limit, func() bool { return m.Served(ar.system.Mail.Ledger(), later[len(later)-1].Email) != 0 })
 }
 
 // awaitStragglers waits as long as the missing emails keep coming, and reports whether all have.

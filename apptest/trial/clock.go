@@ -31,14 +31,14 @@ func (c *clock) step(ahead time.Duration) error {
 		c.lookAtPrograms()
 	}
 	ahead = ahead.Truncate(time.Second)
-	c.wakeups = c.system.Wakeups()
+	c.wakeups = c.system.Supervisor.Wakeups()
 	c.rec.update(func(r *facts.Record) { r.Steps = append(r.Steps, record.Step{At: evidence.Now(), Ahead: ahead}) })
 	return c.plan.Machine.Clock.Set(ahead)
 }
 
 func (c *clock) lookAtPrograms() {
 	if c.plan.Learned.Clock {
-		found := c.plan.Machine.Clock.Followers(c.system)
+		found := c.plan.Machine.Clock.Followers(c.system.Supervisor)
 		c.rec.update(func(r *facts.Record) { maps.Copy(r.Followers, found) })
 	}
 }

@@ -43,7 +43,7 @@ func (c *controls) orderAlone(ctx context.Context, f *Fault) (err error) {
 	if m.Delay > 0 {
 		err = c.clock.makeDue(ctx)
 	}
-	c.arrivals.await(ctx, facts.Since(first.Closed, first.Began)+m.Again, func() bool { return o.Failed != "" || m.Served(c.system.Ledger(), o.Email) != 0 })
+	c.arrivals.await(ctx, facts.Since(first.Closed, first.Began)+m.Again, func() bool { return o.Failed != "" || m.Served(c.system.Mail.Ledger(), o.Email) != 0 })
 	err = cmp.Or(context.Cause(ctx), err)
 	if err != nil || f.OnlyCompared || len(c.plan.Learned.Runs) < 2 || !m.LacksEmails(c.rec.snapshot()) {
 		return err
@@ -122,8 +122,8 @@ func (c *controls) tryNewcomer(ctx context.Context, m *facts.Model) (whyNot stri
 	}
 	c.plan.Progress("waits for the email of a further customer")
 	o := c.customers.place(ctx, file.Orders+1)
-	c.arrivals.await(ctx, file.Within, func() bool { return o.Failed != "" || m.Served(c.system.Ledger(), o.Email) != 0 })
-	return WhyNoCustomer(m, c.system.Ledger(), o)
+	c.arrivals.await(ctx, file.Within, func() bool { return o.Failed != "" || m.Served(c.system.Mail.Ledger(), o.Email) != 0 })
+	return WhyNoCustomer(m, c.system.Mail.Ledger(), o)
 }
 
 // WhyNoCustomer reads a fault-free run. It returns "" if the order has succeeded, and its emails have arrived.

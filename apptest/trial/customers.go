@@ -65,7 +65,7 @@ func (c *customers) placeAgain(ctx context.Context, again record.Repeat) {
 
 // runOrder runs the command, and adds to o how it ended.
 func (c *customers) runOrder(ctx context.Context, o record.Order, variables map[string]string) record.Order {
-	end, err := c.system.RunWith(ctx, "order", c.plan.File.Order, variables)
+	end, err := c.system.Shell.RunWith(ctx, "order", c.plan.File.Order, variables)
 	switch o.To = evidence.Now(); {
 	case err != nil:
 		o.Failed, o.Hung = strings.TrimSpace(err.Error()+"\n"+end.Said), ctx.Err() != nil
@@ -102,7 +102,7 @@ func (c *customers) orderNext(ctx context.Context) bool {
 func (c *customers) runWorkload(ctx context.Context) {
 	defer c.rec.noteOrdered()
 	c.plan.Progress("workload runs")
-	if err := c.system.Run(ctx, "workload", c.plan.File.Workload); err != nil {
+	if err := c.system.Shell.Run(ctx, "workload", c.plan.File.Workload); err != nil {
 		c.rec.update(func(r *facts.Record) { r.WorkloadFailed = err.Error() })
 	}
 }
@@ -129,7 +129,7 @@ func (c *customers) answers(ctx context.Context) (so bool) {
 // awaitReady waits for the processes that have ready, if an order has just failed or a process has ended since the
 // last time. After one timeout it waits no more.
 func (c *customers) awaitReady(ctx context.Context, orderFailed bool) {
-	ended := slices.ContainsFunc(c.system.Events(), func(e application.Event) bool {
+	ended := slices.ContainsFunc(c.system.Supervisor.Events(), func(e application.Event) bool {
 		gone := e.What == application.Killed || e.What == application.Terminated || strings.HasPrefix(e.What, application.Ended)
 		return gone && e.At > c.ready
 	})
@@ -139,7 +139,7 @@ func (c *customers) awaitReady(ctx context.Context, orderFailed bool) {
 	limited, cancel := context.WithTimeout(ctx, c.plan.restartLimit())
 	defer cancel()
 	began := evidence.Now()
-	if err := c.system.AwaitReady(limited); ctx.Err() == nil {
+	if err := c.system.Supervisor.AwaitReady(limited); ctx.Err() == nil {
 		c.ready, c.notReady = began, err != nil
 	}
 }
@@ -157,7 +157,7 @@ func (c *customers) Order(address string) (ended, succeeded bool) {
 }
 
 func (c *customers) Served(address string) bool {
-	return c.plan.Model.Served(c.system.Ledger(), address) != 0
+	return c.plan.Model.Served(c.system.Mail.Ledger(), address) != 0
 }
 
 func (c *customers) Cancel(ctx context.Context, address, step string) {
@@ -166,7 +166,7 @@ func (c *customers) Cancel(ctx context.Context, address, step string) {
 	defer stop()
 	own := record.Cancel{Email: address, Step: step, From: evidence.Now()}
 	c.rec.update(func(r *facts.Record) { at, r.Cancels = len(r.Cancels), append(r.Cancels, own) })
-	end, err := c.system.RunWith(limited, "cancel", c.plan.File.Cancel, c.plan.File.CustomerVariables(n))
+	end, err := c.system.Shell.RunWith(limited, "cancel", c.plan.File.Cancel, c.plan.File.CustomerVariables(n))
 	switch own.To = evidence.Now(); {
 	case err != nil:
 		own.Failed, own.Broken = strings.TrimSpace(err.Error()+"\n"+end.Said), true
@@ -179,7 +179,7 @@ func (c *customers) Cancel(ctx context.Context, address, step string) {
 func (c *customers) InGrace(address string) bool {
 	var own record.Cancel
 	c.rec.update(func(r *facts.Record) { own, _ = r.CancelOf(address) })
-	return facts.Acknowledged(own) && facts.Healthy(c.system.Events(), own.To, evidence.Now()) <= c.Grace()
+	return facts.Acknowledged(own) && facts.Healthy(c.system.Supervisor.Events(), own.To, evidence.Now()) <= c.Grace()
 }
 
 func (c *customers) Grace() time.Duration { return c.plan.File.Grace }

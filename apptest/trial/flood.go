@@ -57,7 +57,7 @@ func (fl *flood) run(ctx context.Context, armed <-chan error) error {
 	flood := record.Flood{From: evidence.Now()}
 	defer fl.rec.update(func(r *facts.Record) { r.Flood = &flood })
 	bulkSince := func(from int64) bool {
-		return slices.ContainsFunc(fl.system.Ledger(), func(a ledger.Attempt) bool { return a.From > from && fl.plan.Model.Bulk(a) })
+		return slices.ContainsFunc(fl.system.Mail.Ledger(), func(a ledger.Attempt) bool { return a.From > from && fl.plan.Model.Bulk(a) })
 	}
 	fl.plan.Progress("flood runs")
 	running, stop := context.WithCancel(ctx)
@@ -65,7 +65,7 @@ func (fl *flood) run(ctx context.Context, armed <-chan error) error {
 	var failed string
 	go func() {
 		defer close(ended)
-		if err := fl.system.Run(running, "flood", file.Flood); err != nil && running.Err() == nil {
+		if err := fl.system.Shell.Run(running, "flood", file.Flood); err != nil && running.Err() == nil {
 			failed = strings.TrimSpace(err.Error())
 		}
 	}()
@@ -90,7 +90,7 @@ func (fl *flood) run(ctx context.Context, armed <-chan error) error {
 func (fl *flood) timeOrders(ctx context.Context, first, last int, limit time.Duration) bool {
 	var awaited []string
 	arrived := func() bool {
-		rows := fl.system.Ledger()
+		rows := fl.system.Mail.Ledger()
 		awaited = slices.DeleteFunc(awaited, func(address string) bool { return fl.plan.Model.Served(rows, address) != 0 })
 		return len(awaited) == 0
 	}

@@ -56,10 +56,10 @@ func (in *injector) inject(ctx context.Context, f *Fault, done chan<- error) (re
 	go func() {
 		w, err := o.Inject(ctx)
 		for i, recipient := range w.Rejected {
-			w.Rejected[i] = in.system.Customer(recipient)
+			w.Rejected[i] = in.plan.File.Customer(recipient)
 		}
 		if w.Deferred != "" {
-			w.Deferred = strings.ToLower(in.system.Customer(w.Deferred))
+			w.Deferred = strings.ToLower(in.plan.File.Customer(w.Deferred))
 		}
 		done <- in.effect.note(f.Kind.Harm, w, err)
 	}()
@@ -105,7 +105,7 @@ func (in *injector) openDesk(a *faults.Application, placed int) *desk {
 	a.MaxOrders = in.plan.Supply.Max
 	a.NextCustomer, a.Order = d.nextAddress, d.order
 	a.Served = func(customer string) bool {
-		got := slices.DeleteFunc(in.system.Ledger(), func(a ledger.Attempt) bool { return !a.Stored || facts.RecipientOf(a) != customer })
+		got := slices.DeleteFunc(in.system.Mail.Ledger(), func(a ledger.Attempt) bool { return !a.Stored || facts.RecipientOf(a) != customer })
 		return in.plan.Model.Delay > 0 || len(got) >= in.plan.Model.Due(customer)
 	}
 	return d

@@ -85,19 +85,19 @@ func (f *logFollower) search() {
 		}
 	}
 	var processes []string
-	for _, p := range f.system.Processes() {
+	for _, p := range f.system.Supervisor.Processes() {
 		isServer := slices.ContainsFunc(f.servers, func(server string) bool { return strings.HasPrefix(p.Name(), server+"-") })
 		if !isServer {
 			processes = append(processes, p.Name())
 		}
 	}
-	if len(f.system.Processes()) == 0 {
+	if len(f.system.Supervisor.Processes()) == 0 {
 		processes = []string{"order", "workload"}
 	}
 	for _, name := range processes {
 		add(followedLog{name: name + ".log", path: filepath.Join(f.dir, name+".log"), process: name})
 	}
-	for _, written := range f.system.WrittenLogs() {
+	for _, written := range f.system.Logs.Written() {
 		add(followedLog{name: written.Name, path: written.Path, offset: written.Start})
 	}
 }

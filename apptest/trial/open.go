@@ -100,7 +100,7 @@ func (op *opener) openUntilSure(ctx context.Context, r *facts.Record, due [][]le
 	recovering, cancel := context.WithTimeout(ctx, op.plan.File.Within)
 	defer cancel()
 	if !r.OpensAgain(r.Closed) {
-		_ = op.system.AwaitReady(recovering) // the tries show it if a process has not come back
+		_ = op.system.Supervisor.AwaitReady(recovering) // the tries show it if a process has not come back
 	}
 	for began, tries := r.Closed, openTries; ; {
 		if err := op.openEach(ctx, due); err != nil || op.plan.learning() {
@@ -154,9 +154,9 @@ func (op *opener) openEach(ctx context.Context, emails [][]ledger.Attempt) error
 // rawMail takes a row of [recorder.snapshot].
 func (op *opener) rawMail(a ledger.Attempt) ([]byte, bool) {
 	if a.ID > math.MaxUint32 {
-		return op.system.Resend.Mail(a.ID & math.MaxUint32)
+		return op.system.Mail.Resend.Mail(a.ID & math.MaxUint32)
 	}
-	return op.system.SMTP.Mail(a.ID)
+	return op.system.Mail.SMTP.Mail(a.ID)
 }
 
 // customerOf returns the variables of the order that an email is for. A workload has only a recipient.
@@ -175,7 +175,7 @@ func (op *opener) openCopy(ctx context.Context, a ledger.Attempt, variables map[
 	if !kept {
 		return o, fmt.Errorf("open: the mail server no longer has %q to %s", a.Subject, a.Recipient)
 	}
-	file, err := os.CreateTemp(op.system.TempDir(), "mailproof-*.eml")
+	file, err := os.CreateTemp(op.system.Workspace.TempDir(), "mailproof-*.eml")
 	if err != nil {
 		return o, err
 	}
@@ -206,7 +206,7 @@ func (op *opener) openCopy(ctx context.Context, a ledger.Attempt, variables map[
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	o.From = evidence.Now()
-	end, err := op.system.RunWith(limited, "open", op.plan.File.Open, variables)
+	end, err := op.system.Shell.RunWith(limited, "open", op.plan.File.Open, variables)
 	switch o.To = evidence.Now(); {
 	case err != nil && (limited.Err() == nil || ctx.Err() != nil):
 		return o, err

@@ -161,7 +161,7 @@ func (re *repeater) restartServers(ctx context.Context) (restarted bool, err err
 	if re.arrivals.missing() > 0 {
 		return false, nil
 	}
-	for _, p := range re.system.Processes() {
+	for _, p := range re.system.Supervisor.Processes() {
 		if p.Ready == "" || !p.Program.Kill {
 			continue
 		}

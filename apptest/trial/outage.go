@@ -125,7 +125,7 @@ func (l *longOutage) awaitAttempt(ctx context.Context, o *record.Outage, timeout
 // failedConnections counts the connections and requests that have met the outage. The first rule of each server holds
 // the first few for a moment before they fail; held is that time if it may apply to the latest.
 func (l *longOutage) failedConnections() (n int, held time.Duration) {
-	for _, rules := range [][]script.State{l.system.SMTP.Rules(), l.system.Resend.Rules()} {
+	for _, rules := range [][]script.State{l.system.Mail.SMTP.Rules(), l.system.Mail.Resend.Rules()} {
 		delay, failed := rules[0], 0
 		for _, rule := range rules[1:] {
 			failed += rule.Injected

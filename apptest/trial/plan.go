@@ -262,10 +262,10 @@ func (p NeedsPlainer) Error() string { return p.String() }
 
 // unlessPlainer returns err, or that the first run must be repeated.
 func (p *Plan) unlessPlainer(system *application.System, err error) error {
-	if !p.isFirst() {
+	if !p.isFirst() || system == nil {
 		return err
 	}
-	if file, ok := system.Plainer(); ok {
+	if file, ok := system.Diagnosis.Plainer(); ok {
 		return NeedsPlainer{file.Plain}
 	}
 	return err

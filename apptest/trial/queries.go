@@ -35,10 +35,10 @@ func (q *queries) readExpect(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, q.plan.File.Within)
 	defer cancel()
-	out, err := q.system.LoggedOutput(limited, "expect", q.plan.File.Expect)
+	out, err := q.system.Shell.LoggedOutput(limited, "expect", q.plan.File.Expect)
 	first := q.rec.snapshot().Listed == nil
 	for err != nil && first && !q.plan.learning() && sleep.For(limited, time.Second) { // the process that it asks may have been killed
-		out, err = q.system.LoggedOutput(limited, "expect", q.plan.File.Expect)
+		out, err = q.system.Shell.LoggedOutput(limited, "expect", q.plan.File.Expect)
 	}
 	switch {
 	case err == nil:
@@ -60,7 +60,7 @@ func (q *queries) noteUnlisted(ctx context.Context, failed []string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, q.plan.File.Within)
 	defer cancel()
-	out, err := q.system.LoggedOutput(ctx, "expect", q.plan.File.Expect)
+	out, err := q.system.Shell.LoggedOutput(ctx, "expect", q.plan.File.Expect)
 	if err != nil {
 		return // it is asked again after the repeats, and must succeed then
 	}
@@ -84,7 +84,7 @@ func (q *queries) readPending(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, q.plan.File.Within)
 	defer cancel()
-	out, err := q.system.Output(ctx, q.plan.File.Pending)
+	out, err := q.system.Shell.Output(ctx, q.plan.File.Pending)
 	if err != nil {
 		return fmt.Errorf("pending: %w", err)
 	}
@@ -104,7 +104,7 @@ func (q *queries) readHandedOver(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, file.Within)
 	defer cancel()
-	out, err := q.system.LoggedOutput(ctx, "handed-over", file.HandedOver)
+	out, err := q.system.Shell.LoggedOutput(ctx, "handed-over", file.HandedOver)
 	if err != nil {
 		return fmt.Errorf("handed-over: %w", err)
 	}

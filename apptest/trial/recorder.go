@@ -55,27 +55,27 @@ func (rec *recorder) snapshot() *facts.Record {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	r := rec.record
-	r.Closed, r.Rows, r.Events, r.Jobs = evidence.Now(), nil, rec.system.Events(), rec.jobs.Jobs()
+	r.Closed, r.Rows, r.Events, r.Jobs = evidence.Now(), nil, rec.system.Supervisor.Events(), rec.jobs.Jobs()
 	for i, server := range []interface {
 		Ledger() []ledger.Attempt
 		Mail(id int64) ([]byte, bool)
-	}{rec.system.SMTP, rec.system.Resend} {
+	}{rec.system.Mail.SMTP, rec.system.Mail.Resend} {
 		for _, a := range server.Ledger() {
 			id := a.ID
 			a.ID, a.Session = a.ID+int64(i)*application.APISessions, a.Session+int64(i)*application.APISessions
 			if _, read := r.Contents[a.ID]; !read && (a.Stored || !a.Open()) {
-				raw, kept := rec.system.Body(a.BodyHash)
+				raw, kept := rec.system.Mail.Body(a.BodyHash)
 				if !kept {
 					raw, kept = server.Mail(id)
 				}
 				if kept {
-					r.Contents[a.ID] = rec.contentOf(rec.system.Shown(a), raw)
+					r.Contents[a.ID] = rec.contentOf(rec.system.Mail.Shown(a), raw)
 				}
 			}
-			r.Rows = append(r.Rows, rec.system.Shown(a))
+			r.Rows = append(r.Rows, rec.system.Mail.Shown(a))
 		}
 	}
-	for _, s := range rec.system.SMTP.Sessions() {
+	for _, s := range rec.system.Mail.SMTP.Sessions() {
 		if strings.EqualFold(s.Last, "QUIT") {
 			r.Quit = append(r.Quit, s.ID)
 		}

@@ -51,10 +51,10 @@ func Run(ctx context.Context, plan Plan, f *Fault, how pace.Manner) (res Result,
 	plan.Progress("the application runs") // or the line would go on saying what the start has waited for
 
 	t := newTrial(&plan, f, system, dir, jobs)
-	unconnected := system.FailedConnections()
+	unconnected := system.Supervisor.FailedConnections()
 	logs := logFollower{system: system, dir: dir, servers: plan.Learned.Servers}
 	stopFollowing := logs.follow(ctx)
-	err = plan.unlessPlainer(system, system.Explain(t.work(ctx)))
+	err = plan.unlessPlainer(system, system.Diagnosis.Explain(t.work(ctx)))
 	outputs := stopFollowing()
 	res.UnknownRoutes = unknownRoutes(&plan, system)
 	if err != nil {
@@ -62,11 +62,11 @@ func Run(ctx context.Context, plan Plan, f *Fault, how pace.Manner) (res Result,
 	}
 
 	r := t.rec.snapshot()
-	r.Unconnected = max(0, system.FailedConnections()-unconnected)
+	r.Unconnected = max(0, system.Supervisor.FailedConnections()-unconnected)
 	r.Seconds = time.Since(began).Seconds()
 	res.Record, res.Printed = r, t.queries.printed
-	res.Said = system.Seen()
-	for _, p := range system.Processes() {
+	res.Said = system.Diagnosis.Seen()
+	for _, p := range system.Supervisor.Processes() {
 		res.Said = append(res.Said, p.Said())
 	}
 	res.Programs = programsOf(system, plan.Machine.Servers())
@@ -81,34 +81,34 @@ func Run(ctx context.Context, plan Plan, f *Fault, how pace.Manner) (res Result,
 }
 
 func unknownRoutes(plan *Plan, system *application.System) []string {
-	if !plan.isFirst() || system == nil || system.Resend == nil {
+	if !plan.isFirst() || system == nil || system.Mail.Resend == nil {
 		return nil
 	}
-	return system.Resend.UnknownRoutes()
+	return system.Mail.Resend.UnknownRoutes()
 }
 
 // noteSystem adds to a record what the processes and the services show at the end. wakeups are those at the last step
 // of the clock. If an email is missing, it keeps more.
 func noteSystem(r *facts.Record, plan *Plan, system *application.System, wakeups uint64, missing bool) {
-	r.Slept = len(r.Steps) > 0 && system.Wakeups() == wakeups && !r.StartedSince(r.Steps[len(r.Steps)-1].At)
-	r.Unanswered = system.Unanswered()
-	r.Statements = system.Statements()
+	r.Slept = len(r.Steps) > 0 && system.Supervisor.Wakeups() == wakeups && !r.StartedSince(r.Steps[len(r.Steps)-1].At)
+	r.Unanswered = system.Diagnosis.Unanswered()
+	r.Statements = system.Proxies.Statements()
 	r.NoTimers = keepsNoTimers(system, plan.File)
-	r.Connections = system.Connections()
+	r.Connections = system.Mail.Connections()
 	if missing {
-		r.Activities = system.Activities()
-		r.Slept = r.Slept || schedulerSlept(plan.Model, system.Processes(), r)
+		r.Activities = system.Activity.Activities()
+		r.Slept = r.Slept || schedulerSlept(plan.Model, system.Supervisor.Processes(), r)
 	}
 	if missing || plan.KeepsWrites {
-		r.Writes = system.Writes()
+		r.Writes = system.Proxies.Writes()
 	}
 }
 
 // keepsNoTimers reports whether each worker is started again and again, as a cron job is, and no broker can delay an email.
 func keepsNoTimers(system *application.System, file application.File) bool {
-	workers := facts.Filter(system.Processes(), func(p *application.Process) bool { return p.Ready == "" })
+	workers := facts.Filter(system.Supervisor.Processes(), func(p *application.Process) bool { return p.Ready == "" })
 	longLived := func(p *application.Process) bool {
-		return len(facts.Filter(system.Events(), func(e application.Event) bool { return e.Process == p.Name() && e.What == "started" })) < 3
+		return len(facts.Filter(system.Supervisor.Events(), func(e application.Event) bool { return e.Process == p.Name() && e.What == "started" })) < 3
 	}
 	isBroker := func(service string) bool { return service != application.Postgres && service != application.MySQL }
 	return len(workers) > 0 && !slices.ContainsFunc(workers, longLived) && !slices.ContainsFunc(file.Services, isBroker)
@@ -134,7 +134,7 @@ func schedulerSlept(m *facts.Model, processes []*application.Process, r *facts.R
 // programsOf has the processes of a system by their names, without the containers of its databases and queues.
 func programsOf(system *application.System, servers []string) map[string]application.Program {
 	programs := map[string]application.Program{}
-	for _, p := range system.Processes() {
+	for _, p := range system.Supervisor.Processes() {
 		if !slices.ContainsFunc(servers, func(server string) bool { return strings.HasPrefix(p.Name(), server+"-") }) {
 			programs[p.Name()] = p.Program
 		}

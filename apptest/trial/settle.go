@@ -44,7 +44,7 @@ func (s *settler) settle(ctx context.Context) error {
 		failed  error // how the commands did the last time: the process that they ask may have been killed
 	)
 	for sleep.For(ctx, glance) {
-		if now := [2]any{s.system.SMTP.Totals(), s.system.Resend.Totals()}; totals != now || seen.Busy {
+		if now := [2]any{s.system.Mail.SMTP.Totals(), s.system.Mail.Resend.Totals()}; totals != now || seen.Busy {
 			totals, seen = now, s.arrivals.view()
 		}
 		if now := evidence.Now(); p.Calm(seen, now) && time.Duration(now-asked) > time.Second {
@@ -58,7 +58,7 @@ func (s *settler) settle(ctx context.Context) error {
 		now := evidence.Now()
 		seen.Asked = asked > seen.Active && failed == nil
 		if seen.Missing && p.Calm(seen, now) && watched <= seen.Active {
-			s.system.WatchActivity()
+			s.system.Activity.Start()
 			watched = now
 		}
 		s.plan.Progress(p.Status(seen, now))
@@ -85,7 +85,7 @@ func (s *settler) settle(ctx context.Context) error {
 				return err
 			}
 			if seen.Missing && p.AwaitsScheduler {
-				s.system.WatchActivity() // to see who sleeps through this step
+				s.system.Activity.Start() // to see who sleeps through this step
 			}
 		}
 	}
@@ -94,10 +94,10 @@ func (s *settler) settle(ctx context.Context) error {
 
 // history is what the run has been through.
 func (s *settler) history() pace.History {
-	killed := slices.ContainsFunc(s.system.Events(), func(e application.Event) bool {
+	killed := slices.ContainsFunc(s.system.Supervisor.Events(), func(e application.Event) bool {
 		return e.What == application.Killed && !slices.Contains(s.plan.File.Services, e.Process)
 	})
-	terminated := slices.ContainsFunc(s.system.Events(), func(e application.Event) bool { return e.What == application.Terminated })
+	terminated := slices.ContainsFunc(s.system.Supervisor.Events(), func(e application.Event) bool { return e.What == application.Terminated })
 	r := s.rec.snapshot()
 	return pace.History{
 		Start: s.plan.withinOrStart(), Stand: s.plan.Stand, Killed: killed, Terminated: terminated,
@@ -139,12 +139,12 @@ func (s *settler) fails() error {
 		return nil
 	}
 	ends := map[string]int{}
-	for _, e := range s.system.Events() {
+	for _, e := range s.system.Supervisor.Events() {
 		if strings.HasPrefix(e.What, application.Ended) {
 			ends[e.Process]++
 		}
 	}
-	for _, p := range s.system.Processes() {
+	for _, p := range s.system.Supervisor.Processes() {
 		if ends[p.Name()] >= mostEnds {
 			return fmt.Errorf("a process ends with an error again and again: %s", p.Said())
 		}

@@ -178,7 +178,7 @@ func (t *traffic) givesUpOrders() bool {
 	if len(r.Orders) < maxFailedOrders || !r.NothingOrdered() {
 		return false
 	}
-	mayBeStarting := slices.ContainsFunc(t.system.Processes(), func(p *application.Process) bool { return p.Ready == "" })
+	mayBeStarting := slices.ContainsFunc(t.system.Supervisor.Processes(), func(p *application.Process) bool { return p.Ready == "" })
 	if !mayBeStarting || facts.Since(r.Closed, r.Began) >= startGrace {
 		return true
 	}
@@ -192,7 +192,7 @@ func (t *traffic) givesUpOrders() bool {
 func (t *traffic) awaitFault(ctx context.Context) {
 	t.plan.Progress(awaitsFault)
 	over := func() bool {
-		_, touched := (&facts.Record{Rows: t.system.Ledger()}).Touched()
+		_, touched := (&facts.Record{Rows: t.system.Mail.Ledger()}).Touched()
 		return touched || t.effect.witness != "" || t.effect.skipped != nil
 	}
 	for !closed(t.repaired) {

@@ -78,7 +78,7 @@ func (t *trial) work(ctx context.Context) error {
 		}
 		return outage.run(ctx, f)
 	}
-	usual, heldBack := t.plan.reserve(f, len(t.system.Services()))
+	usual, heldBack := t.plan.reserve(f, len(t.system.Proxies.Services()))
 	t.arrivals.heldBack = heldBack
 	t.customers.next = usual + 1
 	ended := make(chan error, 1)

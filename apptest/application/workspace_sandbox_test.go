@@ -156,19 +156,19 @@ func TestNoSocketOrPipeOfTheMachineAnswers(t *testing.T) {
 	for _, folder := range foldersOf(machine, "small/sub", "large/sub") {
 		listenAt(t, folder+"/late")
 		sockets = append(sockets, folder+"/socket", folder+"/late")
-		require.Error(t, s.Run(t.Context(), "order", fmt.Sprintf("echo x | dd oflag=nonblock conv=nocreat of='%s/pipe'", folder)), folder)
+		require.Error(t, s.Shell.Run(t.Context(), "order", fmt.Sprintf("echo x | dd oflag=nonblock conv=nocreat of='%s/pipe'", folder)), folder)
 	}
 	const tryAll = `python3 -c "
 import socket, sys
 print([a for a in sys.argv[1:] if not socket.socket(socket.AF_UNIX).connect_ex(a.replace('@', '\0'))])" `
-	reached, err := s.Output(t.Context(), tryAll+"'"+strings.Join(sockets, "' '")+"'")
+	reached, err := s.Shell.Output(t.Context(), tryAll+"'"+strings.Join(sockets, "' '")+"'")
 	require.NoError(t, err)
 	require.Equal(t, "[]", reached)
 
 	const serve = `python3 -c "
 import os, socket
 os.remove('socket'); s = socket.socket(socket.AF_UNIX); s.bind('socket'); s.listen(); socket.socket(socket.AF_UNIX).connect('socket')"`
-	require.NoError(t, s.Run(t.Context(), "order", "cd $STAGED_FOLDER/plain; "+serve), "its own server may have the same path")
+	require.NoError(t, s.Shell.Run(t.Context(), "order", "cd $STAGED_FOLDER/plain; "+serve), "its own server may have the same path")
 }
 
 func TestTheErrorNamesTheSocketOrFolderAndTheRemedy(t *testing.T) {
@@ -191,11 +191,11 @@ func TestTheErrorNamesTheSocketOrFolderAndTheRemedy(t *testing.T) {
 	}
 	s, end, err := startIn(t, loadIn(t, "", nil))
 	require.NoError(t, err)
-	require.NoError(t, s.Run(t.Context(), "worker", "cd $STAGED_FOLDER; grep real small/sub/file large/sub/file && test -f large/many/600"))
-	require.Empty(t, s.Seen())
-	require.NoError(t, s.Run(t.Context(), "worker", connect+"/var/tmp/socket 2>/dev/null || true"))
+	require.NoError(t, s.Shell.Run(t.Context(), "worker", "cd $STAGED_FOLDER; grep real small/sub/file large/sub/file && test -f large/many/600"))
+	require.Empty(t, s.Diagnosis.Seen())
+	require.NoError(t, s.Shell.Run(t.Context(), "worker", connect+"/var/tmp/socket 2>/dev/null || true"))
 	end()
-	require.Contains(t, strings.Join(s.Seen(), "\n"), "connect to /var/tmp/socket, but", "although it hides the error")
+	require.Contains(t, strings.Join(s.Diagnosis.Seen(), "\n"), "connect to /var/tmp/socket, but", "although it hides the error")
 }
 
 func TestFoldersAndSocketsUnderShareAreReal(t *testing.T) {
@@ -262,11 +262,11 @@ func TestFoldersOfTheKernelAreTheRunsOwn(t *testing.T) {
 		"unshare --user echo as Chromium does":             "as Chromium does",
 		"ipcmk -Q > /dev/null; wc -l < /proc/sysvipc/msg":  "2",
 	} {
-		got, err := s.Output(t.Context(), command)
+		got, err := s.Shell.Output(t.Context(), command)
 		require.NoError(t, err)
 		require.Equal(t, want, got, command)
 	}
-	_, err = s.Output(t.Context(), "exit 3")
+	_, err = s.Shell.Output(t.Context(), "exit 3")
 	require.Regexp(t, "^sh -c exit 3: ", err, "the error shows nothing of the sandbox")
 	after, err := os.ReadFile("/proc/sysvipc/msg")
 	require.NoError(t, err)

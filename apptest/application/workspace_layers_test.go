@@ -75,15 +75,15 @@ func changeStagedFolder(t *testing.T, dir string) {
 		for range 2 {
 			s, err := m.Start(t.Context(), f, "run", t.TempDir(), 1, 1)
 			require.NoError(t, err)
-			got, err := s.Output(t.Context(), `set -e; echo test >> storage/app.log; touch storage/new shared/new; echo x > shared/db; echo x > roots/mine/file
+			got, err := s.Shell.Output(t.Context(), `set -e; echo test >> storage/app.log; touch storage/new shared/new; echo x > shared/db; echo x > roots/mine/file
 				mv storage/link storage/moved; rm -r storage/cache; rm -f left; cat storage/moved`)
 			require.NoError(t, err)
 			require.Equal(t, "real\ntest", got)
 			if !copied {
-				require.Error(t, s.Run(t.Context(), "order", "echo x > roots/fixed"), "nor could the user outside")
+				require.Error(t, s.Shell.Run(t.Context(), "order", "echo x > roots/fixed"), "nor could the user outside")
 			}
 			require.NoError(t, s.Close(t.Context()))
-			kept, err := os.ReadFile(filepath.Join(s.dir, "written/storage/app.log"))
+			kept, err := os.ReadFile(filepath.Join(s.Workspace.dir, "written/storage/app.log"))
 			require.NoError(t, err)
 			require.Equal(t, "test\n", string(kept))
 		}
@@ -105,11 +105,11 @@ func TestFoldersCanBeRemovedOnAnOlderKernel(t *testing.T) {
 	m.memory = "ramfs"
 	s, err := m.Start(t.Context(), f, "run", t.TempDir(), 1, 1)
 	require.NoError(t, err)
-	got, err := s.Output(t.Context(), remove)
+	got, err := s.Shell.Output(t.Context(), remove)
 	require.NoError(t, err)
 	require.Equal(t, "made", got)
 	require.NoError(t, s.Close(t.Context()))
-	require.NoDirExists(t, s.disk)
+	require.NoDirExists(t, s.Workspace.disk)
 	require.FileExists(t, filepath.Join(f.Dir, "cache/sub/file"))
 }
 
@@ -120,10 +120,10 @@ func TestFoldersAreRenamedOrTheErrorNamesTheSetting(t *testing.T) {
 	f := loadIn(t, "", texts{"old/sub/file": "content"})
 	s, end, err := startIn(t, f)
 	require.NoError(t, err)
-	err = s.Run(t.Context(), "order", renameFolder)
-	seen := strings.Join(s.Seen(), "\n")
+	err = s.Shell.Run(t.Context(), "order", renameFolder)
+	seen := strings.Join(s.Diagnosis.Seen(), "\n")
 	end()
-	if !s.userOverlay {
+	if !s.Workspace.userOverlay {
 		require.NoError(t, err)
 		require.Zero(t, os.Getuid())
 		return
@@ -148,12 +148,12 @@ func TestFoldersOfARealCopy(t *testing.T) {
 	for i := range 2 {
 		s, err := m.Start(t.Context(), f, "run", filepath.Join(f.Dir, report, fmt.Sprint(i)), 1, 1)
 		require.NoError(t, err)
-		require.Equal(t, i == 1, s.restored, m.Snapshots.WhyNot)
-		got, err := s.Output(t.Context(), `set -e; test ! -e old -a -e "$(printf '\377')"; ls runs; stat -Lc %a link; cat link; mv new gone; echo test >> log/app.log`)
+		require.Equal(t, i == 1, s.origin.restored, m.Snapshots.WhyNot)
+		got, err := s.Shell.Output(t.Context(), `set -e; test ! -e old -a -e "$(printf '\377')"; ls runs; stat -Lc %a link; cat link; mv new gone; echo test >> log/app.log`)
 		require.NoError(t, err)
 		require.Equal(t, "751\ncontent", got)
 		require.NoError(t, s.Close(t.Context()))
-		require.Equal(t, []string{filepath.Join(s.dir, "written/log/app.log")}, logsIn(filepath.Join(s.dir, "written")))
+		require.Equal(t, []string{filepath.Join(s.Workspace.dir, "written/log/app.log")}, logsIn(filepath.Join(s.Workspace.dir, "written")))
 	}
 	require.DirExists(t, filepath.Join(f.Dir, "old"))
 }

@@ -32,8 +32,8 @@ func TestWhatARunChangesInTheFolderIsThrownAway(t *testing.T) {
 	for range 2 {
 		s, err := m.Start(t.Context(), file, "run", t.TempDir(), 1, 1)
 		require.NoError(t, err)
-		require.NoError(t, s.Run(t.Context(), "workload", "echo test >> orders"))
-		seen, err := s.Output(t.Context(), "cat "+orders)
+		require.NoError(t, s.Shell.Run(t.Context(), "workload", "echo test >> orders"))
+		seen, err := s.Shell.Output(t.Context(), "cat "+orders)
 		require.NoError(t, err)
 		require.Equal(t, "real\ntest", seen, "the commands of a run see the same folder")
 		require.NoError(t, s.Close(t.Context()))
@@ -51,7 +51,7 @@ func TestTheMachineMayReplaceOrRemoveACoveredFile(t *testing.T) {
 	dir := folderWith(t, t.TempDir(), texts{"replaced": "old", "removed": "old", "next": "new", "cover": "of the test"})
 	replaced := filepath.Join(dir, "replaced")
 	removed := filepath.Join(dir, "removed")
-	var s System
+	var s mounts
 	require.NoError(t, s.cover(replaced, filepath.Join(dir, "cover")))
 	require.NoError(t, s.cover(removed, filepath.Join(dir, "cover")))
 
@@ -65,7 +65,7 @@ func TestTheMachineMayReplaceOrRemoveACoveredFile(t *testing.T) {
 		machine <- errors.Join(unix.Unmount(replaced, 0), unix.Unmount(removed, 0), os.Rename(filepath.Join(dir, "next"), replaced), os.Remove(removed))
 	}()
 	require.NoError(t, <-machine)
-	require.NoError(t, s.forgetFolders())
+	require.NoError(t, s.close())
 }
 
 type texts = map[string]string
