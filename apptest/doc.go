@@ -17,7 +17,7 @@
 //   - A finding that moving the clock may have caused counts only if a second run has it too, or
 //     if only the first run has a loss: see [facts.Model.DuplicateAfterStep] and [facts.Model.LateByStep].
 //   - What mailproof had to kill, to repeat or to leave out is in the result: as a finding, a note, or as not tested.
-//   - A missing email whose retry waits in a queue is not called lost: see [facts.Run.RetryOf].
+//   - A missing email whose retry waits in a queue is not called lost: see [facts.Queues.RetryOf].
 //
 // # Packages
 //

@@ -58,7 +58,7 @@ func (m *Model) LateByStep(rec *Record) bool {
 	return r.WithinWritten && slices.ContainsFunc(r.Arrived(), func(d Delivery) bool {
 		at := d.Copies[0].From
 		lateOnFakeClockOnly := Since(at, ended) <= r.Within && r.Elapsed(ended, at) > r.Within
-		excused := r.CameOnTime(d) || r.BehindDead(d.Promise.Recipient) || r.IsRetryProbe(d.Promise.Recipient)
+		excused := QueuesOf(r).CameOnTime(d, r.AttemptsOf(d)) || r.BehindDead(d.Promise.Recipient) || r.IsRetryProbe(d.Promise.Recipient)
 		return r.stepBetween(0, at) && lateOnFakeClockOnly && !excused
 	})
 }

@@ -38,34 +38,6 @@ func outcomeHidden(a Attempt) bool {
 	return replyLost || Misled(a)
 }
 
-// ReplyOrSenderLost reports whether a duplicate is unavoidable in the strict sense: the reply to the first attempt did
-// not reach its sender, or that sender ended before the second. [History.Unavoidable] excuses more.
-func (r *Run) ReplyOrSenderLost(first, second Attempt) bool {
-	if outcomeHidden(first) || first.PeerGone || r.commandDied(first, second) {
-		return true
-	}
-	end, ended := r.EndOfSender(first)
-	if !ended {
-		return false
-	}
-	// The event is noted when the process is gone. Another worker may be quicker than that.
-	notedLate := Since(end.At, second.From) <= RecordingTime && !r.StillRan(first, second)
-	return end.At <= second.From || notedLate
-}
-
-// commandDied reports whether order or workload made an attempt itself, and was killed or failed before a second one.
-// Unlike the end of a process, that is no event.
-func (r *Run) commandDied(first, second Attempt) bool {
-	if c, _ := r.ConnectionOf(first); c.Process != "" && !c.Command {
-		return false
-	}
-	between := func(at int64) bool { return first.From <= at && at <= second.From }
-	if o, ordered := r.OrderOf(RecipientOf(first)); ordered && failed(o) && between(o.To) {
-		return true
-	}
-	return slices.ContainsFunc(r.Cases, func(c Case) bool { return c.Kills() && c.Sends && between(c.From) })
-}
-
 // Interrupted reports whether a kill or a pause kept the sender from recording the first attempt.
 func (h *History) Interrupted(first, second Attempt) bool {
 	if h.endedBefore[first.ID].Kind == Killed {

@@ -53,10 +53,24 @@ func (r *Record) delayOf(j joblog.Job) time.Duration {
 	return cmp.Or(j.TTL, max(0, j.Due-r.aheadOfSender(j.At)).Round(time.Second))
 }
 
+// Queues finds the retries of emails among the jobs that a run has written.
+type Queues struct {
+	rec        *Record
+	history    *History
+	usual      []*Record // the runs without a fault
+	promises   map[string][]Promise
+	faultEnded int64
+}
+
+// QueuesOf returns those of a run.
+func QueuesOf(r *Run) *Queues {
+	return &Queues{rec: r.Record, history: r.History, usual: r.FaultFreeRuns, promises: r.Promises, faultEnded: r.FaultEnded()}
+}
+
 // isUsual reports whether such a job is written without a fault too, as a reminder or a lease is.
-func (r *Run) isUsual(j joblog.Job) bool {
-	delay := r.delayOf(j)
-	return slices.ContainsFunc(r.FaultFreeRuns, func(usual *Record) bool {
+func (q *Queues) isUsual(j joblog.Job) bool {
+	delay := q.rec.delayOf(j)
+	return slices.ContainsFunc(q.usual, func(usual *Record) bool {
 		return slices.ContainsFunc(usual.Jobs, func(u joblog.Job) bool {
 			sameKind := u.Service == j.Service && u.Queue == j.Queue && u.Task == j.Task
 			return sameKind && (usual.delayOf(u)-delay).Abs() <= delay/10+time.Second
@@ -66,39 +80,39 @@ func (r *Run) isUsual(j joblog.Job) bool {
 
 // jobsFor returns the jobs that may repeat an email whose attempts these are. A job that names no customer may be
 // that of each email which had failed before it.
-func (r *Run) jobsFor(customer string, attempts []Attempt) []joblog.Job {
-	if usualAreKnown := len(r.FaultFreeRuns) > 1; !usualAreKnown || r.FaultFree() {
+func (q *Queues) jobsFor(customer string, attempts []Attempt) []joblog.Job {
+	if usualAreKnown := len(q.usual) > 1; !usualAreKnown || q.rec.FaultFree() {
 		return nil
 	}
-	order, _ := r.OrderOf(customer)
-	since, until := order.From, r.FaultEnded()
-	if p, met := r.CaseOf(customer); met && p.AtStep() && !p.Slow() {
+	order, _ := q.rec.OrderOf(customer)
+	since, until := order.From, q.faultEnded
+	if p, met := q.rec.CaseOf(customer); met && p.AtStep() && !p.Slow() {
 		since = max(since, p.From)
 	}
 	if len(attempts) > 0 {
 		last := attempts[len(attempts)-1]
 		since, until = max(last.From, last.DotAt), max(until, last.To) // its sender may give up before the attempt ends
 	}
-	return Filter(r.Jobs, func(j joblog.Job) bool {
+	return Filter(q.rec.Jobs, func(j joblog.Job) bool {
 		follows := j.At > since && Since(j.At, until) <= queueingTime
-		ofAnother := !slices.Contains(j.Addresses, customer) && slices.ContainsFunc(j.Addresses, func(a string) bool { return r.Promises[a] != nil })
+		ofAnother := !slices.Contains(j.Addresses, customer) && slices.ContainsFunc(j.Addresses, func(a string) bool { return q.promises[a] != nil })
 		// Such a job looks like that of a new order, and only its moment makes it a retry.
-		requeued := func() bool { return len(attempts) > 0 && r.isPlain(j) && !r.ordering(j, customer) }
+		requeued := func() bool { return len(attempts) > 0 && q.isPlain(j) && !q.ordering(j, customer) }
 		if !follows || ofAnother {
 			return false
 		}
-		return !r.isUsual(j) || requeued()
+		return !q.isUsual(j) || requeued()
 	})
 }
 
 // isPlain reports whether a job has no delay, and is in a queue from which workers take jobs.
-func (r *Run) isPlain(j joblog.Job) bool {
-	return r.delayOf(j) == 0 && slices.ContainsFunc(r.Jobs, func(other joblog.Job) bool { return other.Queue == j.Queue && other.Taken > 0 })
+func (q *Queues) isPlain(j joblog.Job) bool {
+	return q.rec.delayOf(j) == 0 && slices.ContainsFunc(q.rec.Jobs, func(other joblog.Job) bool { return other.Queue == j.Queue && other.Taken > 0 })
 }
 
 // ordering reports whether a job may have been written by the order of another customer.
-func (r *Run) ordering(j joblog.Job, customer string) bool {
-	for _, o := range r.Orders {
+func (q *Queues) ordering(j joblog.Job, customer string) bool {
+	for _, o := range q.rec.Orders {
 		if o.From <= j.At && (o.To == 0 || j.At <= o.To) {
 			return !slices.Contains(j.Addresses, customer)
 		}
@@ -107,60 +121,50 @@ func (r *Run) ordering(j joblog.Job, customer string) bool {
 }
 
 // abandoned reports whether the worker that had taken a job has died.
-func (r *Run) abandoned(j joblog.Job) bool {
-	return j.Disconnected > 0 && slices.ContainsFunc(r.ProcessEvents, func(e Event) bool {
+func (q *Queues) abandoned(j joblog.Job) bool {
+	return j.Disconnected > 0 && slices.ContainsFunc(q.history.ProcessEvents, func(e Event) bool {
 		died := e.Kind == Killed || e.Kind == Terminated || strings.HasPrefix(string(e.Kind), application.Ended)
 		return died && e.At > j.Taken && e.Process != j.Service
 	})
 }
 
 // waits reports whether a job is still to be run.
-func (r *Run) waits(j joblog.Job) bool {
-	delay := r.delayOf(j)
+func (q *Queues) waits(j joblog.Job) bool {
+	delay := q.rec.delayOf(j)
 	switch {
-	case j.Finished, j.Unread, r.abandoned(j), j.Opaque && delay == 0 && !j.Defers:
+	case j.Finished, j.Unread, q.abandoned(j), j.Opaque && delay == 0 && !j.Defers:
 		return false
 	case j.Opaque: // a worker that has looked for it a day later has run it, or never will
-		return !r.ClockMoved() || delay > 0 && j.Polled < r.Steps[len(r.Steps)-1].At
+		return !q.rec.ClockMoved() || delay > 0 && j.Polled < q.rec.Steps[len(q.rec.Steps)-1].At
 	case delay == 0:
 		return j.Served && !j.Popped
 	}
-	takenWhenDue := j.Taken > 0 && Since(j.Taken, j.At)+r.aheadOfSender(j.Taken)-r.aheadOfSender(j.At) >= delay-time.Second
+	takenWhenDue := j.Taken > 0 && Since(j.Taken, j.At)+q.rec.aheadOfSender(j.Taken)-q.rec.aheadOfSender(j.At) >= delay-time.Second
 	return !takenWhenDue
 }
 
 // RetryOf returns the queued retry of an email, the last one if there may be several. A retry that is
 // overdue in real time is none.
-func (r *Run) RetryOf(d Delivery) (last Retry, queued bool) {
-	if len(r.Excused) > 0 || r.Silence != nil { // a refused address may be retried for ever
+func (q *Queues) RetryOf(d Delivery, attempts []Attempt) (last Retry, queued bool) {
+	if len(q.rec.Excused) > 0 || q.rec.Silence != nil { // a refused address may be retried for ever
 		return last, false
 	}
-	for _, j := range Filter(r.jobsFor(d.Promise.Recipient, r.AttemptsOf(d)), r.waits) {
-		delay := r.delayOf(j)
+	for _, j := range Filter(q.jobsFor(d.Promise.Recipient, attempts), q.waits) {
+		delay := q.rec.delayOf(j)
 		deadline := j.At + (cmp.Or(delay, unknownDelay) + pickupTime).Nanoseconds()
-		if deadline > max(r.Closed, last.Deadline) {
-			last, queued = Retry{j.Queue, delay, deadline, j.Taken > 0 && delay > 0, r.ClockAhead(j.At) + delay, j.TTL > 0}, true
+		if deadline > max(q.rec.Closed, last.Deadline) {
+			last, queued = Retry{j.Queue, delay, deadline, j.Taken > 0 && delay > 0, q.rec.ClockAhead(j.At) + delay, j.TTL > 0}, true
 		}
 	}
 	return last, queued
 }
 
 // CameOnTime reports whether an email arrived when its retry was due in real time, so that no step has sent it.
-func (r *Run) CameOnTime(d Delivery) bool {
+func (q *Queues) CameOnTime(d Delivery, attempts []Attempt) bool {
 	arrived := d.Copies[0].From
-	earlier := Filter(r.AttemptsOf(d), func(a Attempt) bool { return a.From < arrived })
-	return slices.ContainsFunc(r.jobsFor(d.Promise.Recipient, earlier), func(j joblog.Job) bool {
-		late := Since(arrived, j.At) - r.delayOf(j)
-		return r.delayOf(j) > 0 && late >= -time.Second && late <= pickupTime
+	earlier := Filter(attempts, func(a Attempt) bool { return a.From < arrived })
+	return slices.ContainsFunc(q.jobsFor(d.Promise.Recipient, earlier), func(j joblog.Job) bool {
+		late := Since(arrived, j.At) - q.rec.delayOf(j)
+		return q.rec.delayOf(j) > 0 && late >= -time.Second && late <= pickupTime
 	})
-}
-
-// addRetries tells the runner about those of the missing emails.
-func (r *Run) addRetries(v *View) {
-	for _, d := range r.Missing() {
-		retry, queued := r.RetryOf(d)
-		if v.Unqueued = v.Unqueued || !queued; queued {
-			v.Retries = append(v.Retries, retry)
-		}
-	}
 }

@@ -36,9 +36,9 @@ func (r *Run) senderInterrupted(first, second Attempt) bool {
 		return true
 	}
 	if r.chained && r.Interrupted(first, second) {
-		return r.ReplyOrSenderLost(first, second) || r.Happened(first.From, second.From, Paused)
+		return r.Senders.ReplyOrSenderLost(first, second) || r.Happened(first.From, second.From, Paused)
 	}
-	end, ended := r.EndOfSender(first)
+	end, ended := r.Senders.EndOf(first)
 	crashedBefore := ended && end.Crashed() && end.At <= second.From
 	return crashedBefore && r.wasUnrecorded(first, Case{Case: faults.Case{From: end.At}})
 }

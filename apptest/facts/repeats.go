@@ -137,9 +137,3 @@ func ofKinds(usual, listed []Promise) []Promise {
 	}
 	return kept
 }
-
-// ofSecondOrder reports whether an email can keep a promise to a returning customer. Its subject may have words
-// of the customer and words of the order.
-func (r *Run) ofSecondOrder(p Promise, e *Email) bool {
-	return p.second && slices.ContainsFunc(r.Kinds, func(k Kind) bool { return k.Fits(e.Shape) && k.Fits(Shape(p.Subject)) })
-}

@@ -15,6 +15,7 @@ type Run struct {
 	*Model
 	*Record
 	*History
+	Senders *Senders
 	// Promises and Emails are by recipient. Deliveries pair them.
 	Promises   map[string][]Promise
 	Emails     map[string][]*Email
@@ -40,6 +41,10 @@ func (m *Model) Read(rec *Record) *Run {
 	r.endedBefore = endedBefore
 	r.programs = rec.programsBySession()
 	r.threaded = sync.OnceValue(r.isThreaded)
+	r.Senders = &Senders{rec: rec, history: r.History, command: "workload"}
+	if m.Order {
+		r.Senders.command = "order"
+	}
 	r.setAside()
 	recipients := slices.AppendSeq(slices.Collect(maps.Keys(r.Promises)), maps.Keys(r.Emails))
 	// customer2 comes before customer10.
@@ -168,4 +173,22 @@ func (r *Run) Forgotten(customer string) bool {
 	unlisted := r.Listed != nil && !r.ExpectLists(customer)
 	traceless := !slices.Contains(p.Committed, customer) && len(r.AttemptsTo[customer]) == 0
 	return broken && unlisted && traceless
+}
+
+// deliver matches the emails of a customer with the promises.
+func (r *Run) deliver(recipient string) {
+	var own []*Email
+	for _, e := range r.Emails[recipient] {
+		if owner := r.MeantFor(e); owner != "" && !r.IsReminder(e.Copies[0]) {
+			e.Why = "it is the email of " + owner
+			r.Unexpected = append(r.Unexpected, e)
+		} else {
+			own = append(own, e)
+		}
+	}
+	m := matcher{model: r.Model, rec: r.Record, history: r.History, isReminder: r.IsReminder}
+	m.match(r.Promises[recipient], own)
+	r.Deliveries = append(r.Deliveries, m.own...)
+	r.Unexpected = append(r.Unexpected, m.unexpected...)
+	r.Others = append(r.Others, m.others...)
 }

@@ -15,9 +15,32 @@ const OrderCommand = faults.OrderCommand
 // Settled is what the copies of an application have shown of a fault before they stopped sending.
 type Settled = faults.Settled
 
-// StoppedCustomers returns the last customers of a run, the last one first, if nothing was sent to any of them
+// Stop is the end of all sending in a run.
+type Stop struct {
+	// Customers are the last of the run, the last one first. There are none unless the sending has stopped.
+	Customers []string
+	// Case is the one after which it stopped, if HasCase.
+	Case    Case
+	HasCase bool
+	// At is when the fault began after which it stopped.
+	At int64
+}
+
+// StopOf says whether the sending has stopped in a run, and after what.
+func StopOf(r *Run) Stop {
+	stop := Stop{Customers: r.stoppedCustomers(), At: r.Began}
+	stop.Case, stop.HasCase = r.stopCase(stop.Customers)
+	if stop.HasCase {
+		stop.At = stop.Case.From
+	} else if len(r.Attempts) > 0 {
+		stop.At = r.Attempts[len(r.Attempts)-1].From
+	}
+	return stop
+}
+
+// stoppedCustomers returns the last customers of a run, the last one first, if nothing was sent to any of them
 // although one ordered when all was repaired.
-func (r *Run) StoppedCustomers() (customers []string) {
+func (r *Run) stoppedCustomers() (customers []string) {
 	injected, undisturbed := r.lastBreak(), false
 	if injected == 0 {
 		injected = r.lastMailFault()
@@ -68,10 +91,9 @@ func (r *Run) lastMailFault() int64 {
 	return at
 }
 
-// StopCase returns the case after which the sending stopped. A step of the process that only takes the orders is
+// stopCase returns the case after which the sending stopped. A step of the process that only takes the orders is
 // the last suspect: it is reached although nothing is sent any more.
-func (r *Run) StopCase() (Case, bool) {
-	stopped := r.StoppedCustomers()
+func (r *Run) stopCase(stopped []string) (Case, bool) {
 	if len(stopped) == 0 || len(r.Cases) == 0 || r.Schedule != nil {
 		return Case{}, false
 	}
@@ -89,16 +111,4 @@ func (r *Run) StopCase() (Case, bool) {
 		}
 	}
 	return last, true
-}
-
-// StoppedAt is when the fault began after which the sending stopped.
-func (r *Run) StoppedAt() int64 {
-	if c, ok := r.StopCase(); ok {
-		return c.From
-	}
-	at := r.Began
-	if len(r.Attempts) > 0 {
-		at = r.Attempts[len(r.Attempts)-1].From
-	}
-	return at
 }

@@ -224,3 +224,14 @@ func (m *Model) Due(address string) int { return len(Filter(m.promisesTo(address
 
 // Staff lists the recipients that are no customers.
 func (m *Model) Staff() []string { return slices.Sorted(maps.Keys(m.IsStaff)) }
+
+// addRetries tells the runner about those of the missing emails.
+func (r *Run) addRetries(v *View) {
+	queues := QueuesOf(r)
+	for _, d := range r.Missing() {
+		retry, queued := queues.RetryOf(d, r.AttemptsOf(d))
+		if v.Unqueued = v.Unqueued || !queued; queued {
+			v.Retries = append(v.Retries, retry)
+		}
+	}
+}

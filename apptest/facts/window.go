@@ -36,8 +36,8 @@ func (r *Run) WindowOfLoss(recipient string, attempts []Attempt) Window {
 
 // WindowOfStop begins with the fault after which all sending stopped.
 func (r *Run) WindowOfStop(recipient string) Window {
-	own, _ := r.StopCase()
-	return r.window(recipient, r.StoppedAt(), own, r.SendingProcesses())
+	stop := StopOf(r)
+	return r.window(recipient, stop.At, stop.Case, r.SendingProcesses())
 }
 
 // WindowOfCopies begins with the first of two copies, or with their fault, and ends with the second at the latest.
@@ -54,7 +54,7 @@ func (r *Run) WindowOfCopies(first, second Attempt) Window {
 }
 
 func (r *Run) processesOf(attempts []Attempt) []string {
-	return Map(attempts, func(a Attempt) string { return r.SenderOf(a).Process })
+	return Map(attempts, func(a Attempt) string { return r.Senders.Of(a).Process })
 }
 
 // window takes the zero Case for an email that none has met.

@@ -85,7 +85,7 @@ func describeWrites(r *facts.Run, f finding, window facts.Window) (lines []strin
 // lostAt is the instant after which a missing email got no further, and the words for it.
 func lostAt(r *facts.Run, f finding) (at int64, when string) {
 	if f.id == sendingStops {
-		at = r.StoppedAt()
+		at = facts.StopOf(r).At
 		if len(r.Attempts) > 0 {
 			at = max(at, r.Attempts[len(r.Attempts)-1].From)
 		}
@@ -97,15 +97,15 @@ func lostAt(r *facts.Run, f finding) (at int64, when string) {
 // describeConduct says whether each sender went on, and the process after whose step the sending stopped.
 func describeConduct(r *facts.Run, f finding, w facts.Window) []string {
 	processes := r.SendingProcesses()
-	if p, ok := r.StopCase(); ok && f.id == sendingStops && p.Process() != facts.OrderCommand {
-		processes = union(processes, p.Taker())
+	if stop := facts.StopOf(r); stop.HasCase && f.id == sendingStops && stop.Case.Process() != facts.OrderCommand {
+		processes = union(processes, stop.Case.Taker())
 	}
 	at, when := lostAt(r, f)
-	conduct := r.ConductAfter(at, r.Closed, processes)
+	conduct := r.Senders.ConductAfter(at, r.Closed, processes)
 	until := ""
 	if w.Ends() && f.id != sendingStops { // a stop lasts to the end of the run
 		// A sender that did nothing until the next fault may have had nothing to do.
-		conduct = facts.Filter(r.ConductAfter(at, w.Until, processes), func(c facts.Conduct) bool {
+		conduct = facts.Filter(r.Senders.ConductAfter(at, w.Until, processes), func(c facts.Conduct) bool {
 			return slices.ContainsFunc(c.Attempts, func(a facts.Attempt) bool { return a.Stored || a.To < w.Until })
 		})
 		until = " before the next fault"

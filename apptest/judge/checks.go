@@ -52,7 +52,7 @@ func delayOf(r *facts.Run, d facts.Delivery, ended int64) delay {
 	began := min(r.AttemptsOf(d)[0].From, ended)
 	own := delay{overdue: r.WithinWritten && facts.Since(arrived, ended) > r.Within, took: facts.Since(arrived, began), real: facts.Since(arrived, began)}
 	afterStep := r.ClockAhead(arrived) > r.ClockAhead(ended) && r.ClockMayFollow()
-	if afterStep && r.Elapsed(ended, arrived) > min(r.Within, facts.RealEnd) && !r.CameOnTime(d) {
+	if afterStep && r.Elapsed(ended, arrived) > min(r.Within, facts.RealEnd) && !facts.QueuesOf(r).CameOnTime(d, r.AttemptsOf(d)) {
 		own.stepped, own.took = true, r.Elapsed(began, arrived)
 	}
 	return own

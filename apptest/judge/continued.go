@@ -17,9 +17,9 @@ func Settle(m *facts.Model, rec *facts.Record, earlier facts.Settled) (_ facts.S
 	if len(j.Cases) == 0 || rec.Schedule != nil || len(rec.Orders) == 0 {
 		return earlier, false
 	}
-	stop, stopped := j.StopCase()
-	if !stopped { // the emails have come in the end, or no order succeeds any more
-		stop = j.Cases[len(j.Cases)-1]
+	stop := j.Cases[len(j.Cases)-1] // if the emails have come in the end, or no order succeeds any more
+	if stopped := facts.StopOf(j.Run); stopped.HasCase {
+		stop = stopped.Case
 	}
 	settled := facts.Settled{Cases: slices.Clone(earlier.Cases), Stops: append(slices.Clone(earlier.Stops), stop.Case)}
 	for _, c := range rec.AllCases() {

@@ -100,9 +100,9 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 	if c, explains := whyOrderedTwice(r, first, second); explains {
 		return c
 	}
-	end, ended := r.EndOfSender(first)
+	end, ended := r.Senders.EndOf(first)
 	ended = ended && end.At <= second.From
-	stillRan := ended && end.Kind == facts.Terminated && r.StillRan(first, second)
+	stillRan := ended && end.Kind == facts.Terminated && r.Senders.StillRan(first, second)
 	ended = ended && !stillRan
 	rejectedBeside := facts.Filter(r.Attempts, func(a facts.Attempt) bool {
 		return !a.Stored && a.Fault != "" && a.DotAt == 0 && facts.SameTransaction(a, first)
@@ -140,7 +140,7 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 	case len(otherChannel) > 0:
 		return because(channelRepeated, "it had arrived, and was sent again after this customer's message over "+otherChannel[0].Transport+" failed").after(otherChannel[:1])
 	case hasRival:
-		return because(twoSenders, fmt.Sprintf("two senders had it: [%s] and [%s]", r.SenderOf(rival), r.SenderOf(second))).formerly(repeated)
+		return because(twoSenders, fmt.Sprintf("two senders had it: [%s] and [%s]", r.Senders.Of(rival), r.Senders.Of(second))).formerly(repeated)
 	case gaveUpWaiting(r, first, second):
 		return because(shortTimeout, "its sender sent it again before the reply, and sent no further command on the first connection, not even QUIT")
 	case len(failedLater) > 0 && repeatsBystander(r):
@@ -153,7 +153,7 @@ func whyAgain(r *facts.Run, earlier []facts.Attempt, second facts.Attempt) cause
 
 // describeSecondCopy is the detail of a duplicate whose cause is not known.
 func describeSecondCopy(r *facts.Run, first, second facts.Attempt) string {
-	opened, _, heldUp := r.LateGreeting(second)
+	opened, _, heldUp := r.Senders.LateGreeting(second)
 	switch {
 	case heldUp && opened < first.From:
 		return "the later copy came on a connection that was opened before the other copy was sent, and had waited for its greeting"
@@ -161,7 +161,7 @@ func describeSecondCopy(r *facts.Run, first, second facts.Attempt) string {
 		return "it was sent again before the earlier attempt had its reply"
 	case r.Happened(first.From, second.From, facts.Paused):
 		return "a process was paused, and the email was sent again after that"
-	case r.BrokeAfterReply(first):
+	case r.Senders.BrokeAfterReply(first):
 		return "it had been accepted, then the mail server closed the connection, and it was sent again"
 	case first.Fault != "" && facts.Since(first.To, first.From) >= facts.RecordingTime:
 		return "the reply came late, and the email was sent again after it"
@@ -175,24 +175,24 @@ func fromRivals(r *facts.Run, first, second facts.Attempt) bool {
 	if !differentSenders(r, first, second) {
 		return false
 	}
-	if r.SenderOf(first).Process != r.SenderOf(second).Process {
+	if r.Senders.Of(first).Process != r.Senders.Of(second).Process {
 		return true
 	}
 	return slices.ContainsFunc(r.Arrived(), func(d facts.Delivery) bool {
-		return len(d.Copies) > 1 && differentSenders(r, d.Copies[0], d.Copies[1]) && r.AtOnce(d.Copies[0], d.Copies[1])
+		return len(d.Copies) > 1 && differentSenders(r, d.Copies[0], d.Copies[1]) && r.Senders.AtOnce(d.Copies[0], d.Copies[1])
 	})
 }
 
 func differentSenders(r *facts.Run, a, b facts.Attempt) bool {
-	one := r.SenderOf(a)
-	other := r.SenderOf(b)
+	one := r.Senders.Of(a)
+	other := r.Senders.Of(b)
 	return one.Process != "" && other.Process != "" && one != other
 }
 
 // gaveUpWaiting reports whether a sender left a slow attempt without closing its connection, and sent the email again.
 func gaveUpWaiting(r *facts.Run, first, second facts.Attempt) bool {
 	waited := second.From < first.To && facts.Since(second.From, first.From) >= time.Second
-	return waited && r.SenderOf(first) == r.SenderOf(second) && r.LeftOpen(first)
+	return waited && r.Senders.Of(first) == r.Senders.Of(second) && r.Senders.LeftOpen(first)
 }
 
 func failedBetween(r *facts.Run, first, second facts.Attempt) []facts.Attempt {

@@ -56,14 +56,14 @@ func (d defect) final() bool {
 // checkMissing also shares out what pending counts. That is one number for all customers, so it speaks only
 // for emails that can have a job.
 func checkMissing(r *facts.Run) []finding {
-	jobs, stopped := r.PendingJobs(), r.StoppedCustomers()
+	jobs, stopped := r.PendingJobs(), facts.StopOf(r).Customers
 	return missingExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Email == nil }), func(d facts.Delivery) finding {
 		f := findingIn(r, d, absent, whyMissing(r, d, stopped), result.MailNotArrived)
 		p, metCase := r.CaseOf(d.Promise.Recipient)
 		mayBeInOutbox := p.Refused() && f.symptom == missingBeforeQueue
 		hasNoJob := !mayBeInOutbox && slices.Contains([]defect{dualWrite, errorSwallowed, retryIgnored}, f.id)
 		neverQueued := metCase && r.Schedule == nil && hasNoJob
-		retry, queued := r.RetryOf(d)
+		retry, queued := facts.QueuesOf(r).RetryOf(d, r.AttemptsOf(d))
 		switch {
 		case d.Handover == facts.NeedlessHandover:
 			f.handedOver = true
@@ -193,11 +193,11 @@ const (
 )
 
 func whyStopped(r *facts.Run, detail string) cause {
-	p, atCase := r.StopCase()
-	if !atCase {
+	stop := facts.StopOf(r)
+	if !stop.HasCase {
 		return because(sendingStops, detail).formerly(jobLost) // if no order followed the kill
 	}
-	return because(sendingStops, "after "+p.String()+", "+detail).in(p.Process())
+	return because(sendingStops, "after "+stop.Case.String()+", "+detail).in(stop.Case.Process())
 }
 
 // whyMissingUnnamed is for failures that may have been those of any email. Only their number can show that some
@@ -238,7 +238,7 @@ func describeEnd(r *facts.Run, attempts []facts.Attempt) string {
 	if len(attempts) == 0 {
 		return ""
 	}
-	switch end, _ := r.EndOfSender(attempts[len(attempts)-1]); end.Kind {
+	switch end, _ := r.Senders.EndOf(attempts[len(attempts)-1]); end.Kind {
 	case facts.Killed:
 		return "its sender was killed"
 	case facts.Terminated:

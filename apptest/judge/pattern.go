@@ -113,14 +113,14 @@ func (p *copyPattern) add(r *facts.Run, own []facts.Attempt, first, second facts
 			*n++
 		}
 	}
-	one, other := r.SenderOf(first), r.SenderOf(second)
+	one, other := r.Senders.Of(first), r.Senders.Of(second)
 	known, withID := one != facts.Sender{} && other != facts.Sender{}, first.MessageID != "" && second.MessageID != ""
 	p.pairs++
 	p.senders = union(p.senders, one.String(), other.String())
 	p.gaps = append(p.gaps, facts.Since(second.From, first.From))
 	count(&p.known, known)
 	count(&p.otherSender, known && one != other)
-	count(&p.atOnce, r.AtOnce(first, second))
+	count(&p.atOnce, r.Senders.AtOnce(first, second))
 	count(&p.oneConnection, first.Session == second.Session)
 	count(&p.withID, withID)
 	count(&p.sameID, withID && first.MessageID == second.MessageID)

@@ -39,7 +39,7 @@ func outwaitedControl(r *facts.Run, d facts.Delivery) bool {
 	if control == nil {
 		return false
 	}
-	if retry, _ := r.RetryOf(d); retry.Delay > 0 { // its job says that it is not due in real time
+	if retry, _ := facts.QueuesOf(r).RetryOf(d, r.AttemptsOf(d)); retry.Delay > 0 { // its job says that it is not due in real time
 		onRealTimer := retry.Held || retry.InBroker || control.Ahead == 0
 		if onRealTimer || !r.ClockMoved() {
 			return false

@@ -193,7 +193,7 @@ func cellOf(r *facts.Run, c facts.Case, f finding) string {
 
 // cellOfStop blames one case. What the others have done to an email that waits behind the stop is not known.
 func cellOfStop(r *facts.Run, c facts.Case, f finding) string {
-	stop, _ := r.StopCase()
+	stop := facts.StopOf(r).Case
 	switch {
 	case c.From == stop.From && !f.mayCome:
 		return result.CaseMissing

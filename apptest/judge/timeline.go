@@ -34,7 +34,7 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 		start = attempts[0].From
 	}
 	for _, a := range attempts {
-		if e, ended := r.EndOfSender(a); ended { // the fake may have seen the attempt only afterwards
+		if e, ended := r.Senders.EndOf(a); ended { // the fake may have seen the attempt only afterwards
 			start = min(start, e.At)
 		}
 	}
@@ -59,7 +59,7 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	for i, a := range attempts {
 		kind := either(a.Stored, result.MomentStored, result.MomentNotStored)
 		if i < maxAttempts-1 || i == len(attempts)-1 {
-			if opened, waited, late := r.LateGreeting(a); late {
+			if opened, waited, late := r.Senders.LateGreeting(a); late {
 				text := fmt.Sprintf("the connection of attempt %d is opened, and waits %.2f s for the greeting", i+1, waited.Seconds())
 				all = append(all, moment{at: opened, kind: result.MomentEvent, text: text})
 			}
@@ -99,9 +99,10 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	for _, f := range chain.Faults {
 		all = append(all, moment{at: f.From, kind: result.MomentEvent, text: f.Text})
 	}
-	behindStop := missing && slices.Contains(r.StoppedCustomers(), recipient)
-	if stop, ok := r.StopCase(); ok && behindStop && !stop.Met(recipient) {
-		all = append(all, moment{at: stop.From, kind: result.MomentEvent, text: stop.String()})
+	stop := facts.StopOf(r)
+	behindStop := missing && slices.Contains(stop.Customers, recipient)
+	if stop.HasCase && behindStop && !stop.Case.Met(recipient) {
+		all = append(all, moment{at: stop.At, kind: result.MomentEvent, text: stop.Case.String()})
 	}
 	for _, e := range r.ProcessEvents {
 		during := e.At >= start && e.At <= end
@@ -179,7 +180,7 @@ func describeSender(r *facts.Run, a facts.Attempt) string {
 	if !known {
 		return ""
 	}
-	return strings.TrimPrefix(fmt.Sprintf("%s, connection %d", r.SenderOf(a), facts.ConnectionNumber(c)), ", ")
+	return strings.TrimPrefix(fmt.Sprintf("%s, connection %d", r.Senders.Of(a), facts.ConnectionNumber(c)), ", ")
 }
 
 // maxDialogues limits the attempts of an email whose dialogue is shown: the first ones, and the last.
@@ -188,7 +189,7 @@ const maxDialogues = 4
 // dialogue is what was said in some attempts. Its times count from the beginning of each.
 func dialogue(r *facts.Run, attempts []facts.Attempt) (lines []string) {
 	for i, a := range attempts {
-		said := r.DialogueOf(a)
+		said := r.Senders.DialogueOf(a)
 		if len(said) == 0 || i >= maxDialogues-1 && i < len(attempts)-1 {
 			continue
 		}

@@ -10,7 +10,7 @@ import (
 // usualCauses are those of a finding's symptom that the application can have. A cause that fits its timeline comes
 // first, and the emails of a list also get paging.
 func (j *judgement) usualCauses(f finding) (causes []string) {
-	if f.class == avoidable && f.id == repeated && j.BrokeAfterReply(storedOf(f.attempts)[0]) {
+	if f.class == avoidable && f.id == repeated && j.Senders.BrokeAfterReply(storedOf(f.attempts)[0]) {
 		causes = append(causes, failedAfterReply)
 	}
 	if j.followsSlowBacklog(f) {
