@@ -70,7 +70,7 @@ func (e *experiment) measureLifetimes(ctx context.Context, r *facts.Record) erro
 // addRetryControl completes a record whose probe has not arrived. If necessary it runs rejected-once, below folder, so
 // that the verdict does not depend on which other faults were chosen.
 func (e *experiment) addRetryControl(ctx context.Context, r *facts.Record, folder string) error {
-	if !e.Model.Read(r).ProbeMissing() {
+	if !facts.ProbeMissing(e.Model.Read(r)) {
 		return nil
 	}
 	if control, known := e.SavedRetryControl(); known {
@@ -85,6 +85,6 @@ func (e *experiment) addRetryControl(ctx context.Context, r *facts.Record, folde
 		return err
 	}
 	r.Seconds += run.Seconds
-	r.RetryProbe.Control = e.Model.Read(run).RetryControl()
+	r.RetryProbe.Control = facts.RetryControl(e.Model.Read(run))
 	return nil
 }

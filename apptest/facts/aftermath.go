@@ -26,12 +26,12 @@ type Aftermath struct {
 }
 
 // LostAt is when a missing email's last attempt began, or else its fault or its order.
-func (r *Run) LostAt(recipient string, attempts []Attempt) int64 {
+func LostAt(rec *Record, recipient string, attempts []Attempt) int64 {
 	if len(attempts) > 0 {
 		return attempts[len(attempts)-1].From
 	}
-	since := r.waitsSince(recipient)
-	if p, met := r.CaseOf(recipient); met {
+	since := waitsSince(rec, recipient)
+	if p, met := rec.CaseOf(recipient); met {
 		since = max(since, p.From)
 	}
 	return since
@@ -50,7 +50,7 @@ type Write struct {
 
 // WritesNear returns those that may have met the rows of an order: its own, and the first of each other kind that
 // followed, unless the addresses of other customers account for all its rows.
-func (r *Run) WritesNear(recipient string) (all []Write) {
+func WritesNear(r *Run, recipient string) (all []Write) {
 	o, ordered := r.OrderOf(recipient)
 	if !ordered {
 		return nil
@@ -60,7 +60,7 @@ func (r *Run) WritesNear(recipient string) (all []Write) {
 		since := previous[s.Name]
 		previous[s.Name] = s.From
 		near := s.From >= o.From && Since(s.From, o.To) <= RecordingTime+r.Again
-		onlyNamedRows := r.namesCustomer(s) && s.Rows <= uint64(len(s.Addresses))
+		onlyNamedRows := namesCustomer(r.Promises, s) && s.Rows <= uint64(len(s.Addresses))
 		laterInsert := IsInsert(s) && s.From > o.To
 		ofAnother := !Names(s, recipient) && (onlyNamedRows || laterInsert)
 		seen := slices.ContainsFunc(all, func(w Write) bool { return w.Name == s.Name })
@@ -73,24 +73,24 @@ func (r *Run) WritesNear(recipient string) (all []Write) {
 }
 
 // AftermathOf returns what happened in the window of a missing email, and the later statements with its address.
-func (r *Run) AftermathOf(w Window, attempts []Attempt) (next Aftermath) {
+func AftermathOf(r *Run, w Window, attempts []Attempt) (next Aftermath) {
 	if len(attempts) == 0 {
-		next.Refused = r.refusedConnections()
+		next.Refused = refusedConnections(r)
 	}
-	next.Unnamed = Filter(r.UnnamedAfter(w.From), func(a Attempt) bool { return w.Has(a.From) })
+	next.Unnamed = Filter(UnnamedAfter(r.History, w.From), func(a Attempt) bool { return w.Has(a.From) })
 	for _, s := range r.Statements {
 		own := Names(s, w.Recipient)
 		if !own {
 			s = w.clip(s)
 		}
 		switch {
-		case s.Count == 0, s.To < w.From, !own && r.namesCustomer(s):
+		case s.Count == 0, s.To < w.From, !own && namesCustomer(r.Promises, s):
 		case s.State != "":
 			next.Failed = addStatement(next.Failed, s)
-			if next.Blocking == nil && own && r.blocks(s) {
+			if next.Blocking == nil && own && blocks(r, s) {
 				next.Blocking = &s
 			}
-		case own || r.mayHaveDeleted(s, attempts):
+		case own || mayHaveDeleted(r.Record, r.History, s, attempts):
 			next.Deleted = addStatement(next.Deleted, s)
 		}
 	}
@@ -133,8 +133,8 @@ func Names(s Statement, recipient string) bool {
 	return slices.ContainsFunc(s.Addresses, func(address string) bool { return strings.Contains(address, recipient) })
 }
 
-func (r *Run) namesCustomer(s Statement) bool {
-	for recipient := range r.Promises {
+func namesCustomer(promises map[string][]Promise, s Statement) bool {
+	for recipient := range promises {
 		if Names(s, recipient) {
 			return true
 		}
@@ -147,7 +147,7 @@ func (r *Run) namesCustomer(s Statement) bool {
 var permanentStates = []string{"22", "23", "42", "P0", "45"}
 
 // blocks reports whether a failed statement with the address of an email keeps it from being sent.
-func (r *Run) blocks(s Statement) bool {
+func blocks(r *Run, s Statement) bool {
 	if !slices.ContainsFunc(permanentStates, func(class string) bool { return strings.HasPrefix(s.State, class) }) {
 		return false
 	}
@@ -158,14 +158,14 @@ func (r *Run) blocks(s Statement) bool {
 		})
 	})
 	// One that has failed before any fault belongs to a timer, or to each order.
-	injected := r.FirstInjection()
+	injected := FirstInjection(r)
 	routine := slices.ContainsFunc(r.Statements, func(other Statement) bool { return sameKind(s, other) && other.From < injected })
 	return !survived && !routine
 }
 
 // FirstInjection is when a fault first met an attempt, a step or a process. A refused connection has no time, so
 // then it is the beginning of the run.
-func (r *Run) FirstInjection() int64 {
+func FirstInjection(r *Run) int64 {
 	times := Map(r.Cases, func(p Case) int64 { return p.From })
 	if a, ok := Find(r.Attempts, func(a Attempt) bool { return a.Fault != "" }); ok {
 		times = append(times, a.From)
@@ -173,7 +173,7 @@ func (r *Run) FirstInjection() int64 {
 	if e, ok := Find(r.ProcessEvents, func(e Event) bool { return e.Kind != started }); ok {
 		times = append(times, e.At)
 	}
-	if len(times) == 0 || r.refusedConnections() > 0 {
+	if len(times) == 0 || refusedConnections(r) > 0 {
 		return r.Began
 	}
 	return slices.Min(times)
@@ -181,26 +181,26 @@ func (r *Run) FirstInjection() int64 {
 
 // mayHaveDeleted reports whether a DELETE without an address directly follows one of an email's attempts, or
 // follows nothing, as a clean-up does. Any other is that of another email's job, or of a link that was being opened.
-func (r *Run) mayHaveDeleted(s Statement, attempts []Attempt) bool {
-	if slices.ContainsFunc(r.Opens, func(o record.Open) bool { return o.From <= s.From && s.From <= o.To }) {
+func mayHaveDeleted(rec *Record, h *History, s Statement, attempts []Attempt) bool {
+	if slices.ContainsFunc(rec.Opens, func(o record.Open) bool { return o.From <= s.From && s.From <= o.To }) {
 		return false
 	}
-	for _, a := range slices.Backward(r.Attempts) {
+	for _, a := range slices.Backward(h.Attempts) {
 		if a.From < s.From && Since(s.From, a.To) < RecordingTime {
 			return slices.ContainsFunc(attempts, func(own Attempt) bool { return own.ID == a.ID })
 		}
 	}
-	return Since(s.From, r.Ordered) > RecordingTime
+	return Since(s.From, rec.Ordered) > RecordingTime
 }
 
 // UnnamedAfter lists the attempts after an instant that a fault has ended before they named a recipient.
-func (r *Run) UnnamedAfter(at int64) []Attempt {
-	return Filter(r.AttemptsTo[""], func(a Attempt) bool { return a.Fault != "" && a.From > at })
+func UnnamedAfter(h *History, at int64) []Attempt {
+	return Filter(h.AttemptsTo[""], func(a Attempt) bool { return a.Fault != "" && a.From > at })
 }
 
 // UnnamedBefore returns the latest of them between the order of an email and its last attempt.
-func (r *Run) UnnamedBefore(recipient string, attempts []Attempt) (Attempt, bool) {
-	for _, a := range slices.Backward(r.UnnamedAfter(r.waitsSince(recipient))) {
+func UnnamedBefore(rec *Record, h *History, recipient string, attempts []Attempt) (Attempt, bool) {
+	for _, a := range slices.Backward(UnnamedAfter(h, waitsSince(rec, recipient))) {
 		if len(attempts) > 0 && a.From < attempts[len(attempts)-1].From {
 			return a, true
 		}
@@ -210,28 +210,25 @@ func (r *Run) UnnamedBefore(recipient string, attempts []Attempt) (Attempt, bool
 
 // WaitedWhileRefused reports whether an email was ordered before the mail server stopped refusing connections, and
 // had not had its last attempt by then.
-func (r *Run) WaitedWhileRefused(recipient string, attempts []Attempt) bool {
-	injected := r.Fault == "refused" && r.Witness != ""
-	doneBefore := len(attempts) > 0 && attempts[len(attempts)-1].From < r.Repaired
-	return injected && r.waitsSince(recipient) < r.Repaired && !doneBefore
+func WaitedWhileRefused(rec *Record, recipient string, attempts []Attempt) bool {
+	injected := rec.Fault == "refused" && rec.Witness != ""
+	doneBefore := len(attempts) > 0 && attempts[len(attempts)-1].From < rec.Repaired
+	return injected && waitsSince(rec, recipient) < rec.Repaired && !doneBefore
 }
 
 // waitsSince is when the order of a recipient began, or else the workload.
-func (r *Run) waitsSince(recipient string) int64 {
-	if o, ordered := r.OrderOf(recipient); ordered {
+func waitsSince(rec *Record, recipient string) int64 {
+	if o, ordered := rec.OrderOf(recipient); ordered {
 		return o.From
 	}
-	return r.Began
+	return rec.Began
 }
 
 // refusedConnections is 0 if the kernel's count may be of other servers than the mail server.
-func (r *Run) refusedConnections() int {
+func refusedConnections(r *Run) int {
 	usual := slices.ContainsFunc(r.FaultFreeRuns, func(run *Record) bool { return run.Unconnected > 0 })
 	if usual || len(r.Cases) > 0 || r.Ever(Killed, Terminated) {
 		return 0
 	}
 	return r.Unconnected
 }
-
-// SilenceEnded reports whether the fault was a silent connection that is closed, so that no email still waits on it.
-func (r *Run) SilenceEnded() bool { return r.Fault == "silent-connection" && r.Silence == nil }

@@ -70,20 +70,9 @@ func (m *Model) AloneCustomers() []int {
 	return distinct(Map(m.AloneEmails, func(e *Email) int { return CustomerNumber(e.Recipient) }))
 }
 
-// References is empty unless a single order got an email.
-func (r *Run) References() []Reference {
-	if r.references == nil && len(r.AloneEmails) > 0 {
-		r.references = slices.Clone(r.usualReferences())
-		for i, similar := range r.similarToAlone() {
-			r.references[i].Current = versionsOf(similar, r.references[i].fixed)
-		}
-	}
-	return r.references
-}
-
 // learnReferences returns them without Current.
 func (m *Model) learnReferences() (all []Reference) {
-	usual := Map(m.FaultFreeRuns, func(run *Record) []map[int]*Email { return m.Read(run.Unswept()).similarToAlone() })
+	usual := Map(m.FaultFreeRuns, func(run *Record) []map[int]*Email { return similarToAlone(m.Read(run.Unswept())) })
 	for i, e := range m.AloneEmails {
 		ref := Reference{N: CustomerNumber(e.Recipient)}
 		if own := usual[0][i][ref.N]; own != nil && m.templateOf(own.Shape) != nil {
@@ -104,18 +93,18 @@ func (m *Model) learnReferences() (all []Reference) {
 	return all
 }
 
-// similarToAlone is [Run.similarTo] for all single orders, in the order of [Model.AloneEmails].
-func (r *Run) similarToAlone() (all []map[int]*Email) {
+// similarToAlone is [similarTo] for all single orders, in the order of [Model.AloneEmails].
+func similarToAlone(r *Run) (all []map[int]*Email) {
 	for _, recipient := range slices.Compact(Map(r.AloneEmails, func(e *Email) string { return e.Recipient })) {
 		own := Filter(r.AloneEmails, func(e *Email) bool { return e.Recipient == recipient })
-		all = append(all, r.similarTo(own)...)
+		all = append(all, similarTo(r, own)...)
 	}
 	return all
 }
 
 // similarTo has, for each email of one single order, the one of each customer that is most like it, and
 // no closer to another of them.
-func (r *Run) similarTo(emails []*Email) []map[int]*Email {
+func similarTo(r *Run, emails []*Email) []map[int]*Email {
 	singles := Map(emails, func(e *Email) content.Pieces { return content.PiecesOf(e.Content.Parts) })
 	similar, least := Map(singles, func(content.Pieces) map[int]*Email { return map[int]*Email{} }), map[[2]int]int{}
 	for _, d := range r.Arrived() {

@@ -17,7 +17,7 @@ const (
 )
 
 // PurposeOf tells the email of an order from the notice of its cancellation, which may have the same subject.
-func (r *Run) PurposeOf(a Attempt, c record.Cancel) Purpose {
+func PurposeOf(r *Run, a Attempt, c record.Cancel) Purpose {
 	before := func(same func(b Attempt) bool) bool {
 		return slices.ContainsFunc(r.AttemptsTo[c.Email], func(b Attempt) bool { return b.From < c.From && b.DotAt != 0 && same(b) })
 	}
@@ -32,7 +32,7 @@ func (r *Run) PurposeOf(a Attempt, c record.Cancel) Purpose {
 			continue
 		}
 		exact = exact || before(func(b Attempt) bool { return b.Subject == a.Subject })
-		texts := r.textsOfKind(p)
+		texts := textsOfKind(r.Model, r.Record, p)
 		switch oneText := p.Form != "" || len(texts) == 1; {
 		case read && slices.Contains(texts, content.Shape):
 			return ForOrder
@@ -47,17 +47,17 @@ func (r *Run) PurposeOf(a Attempt, c record.Cancel) Purpose {
 }
 
 // textsOfKind are the shapes of the texts that such an email has for customers who do not cancel.
-func (r *Run) textsOfKind(p Promise) (all []string) {
+func textsOfKind(m *Model, rec *Record, p Promise) (all []string) {
 	fits := func(subject string) bool { return subject == Shape(p.Subject) || p.kind.Fits(subject) }
-	for subject, texts := range r.Texts {
+	for subject, texts := range m.Texts {
 		if fits(subject) {
 			all = append(all, texts...)
 		}
 	}
-	for _, a := range r.Rows { // a retry may have other words than a first attempt
-		_, cancelled := r.CancelOf(RecipientOf(a))
-		stays := !cancelled && r.IsCustomer(RecipientOf(a))
-		if content, read := r.Contents[a.ID]; read && stays && fits(Shape(a.Subject)) {
+	for _, a := range rec.Rows { // a retry may have other words than a first attempt
+		_, cancelled := rec.CancelOf(RecipientOf(a))
+		stays := !cancelled && m.IsCustomer(RecipientOf(a))
+		if content, read := rec.Contents[a.ID]; read && stays && fits(Shape(a.Subject)) {
 			all = append(all, content.Shape)
 		}
 	}
@@ -66,23 +66,7 @@ func (r *Run) textsOfKind(p Promise) (all []string) {
 
 // StillWanted reports whether expect names this email of a cancelled order, but not all its emails: a
 // receipt may have to be sent although the ticket must not.
-func (r *Run) StillWanted(a Attempt) bool {
-	own := slices.DeleteFunc(slices.Clone(r.Listed), func(l record.Line) bool { return l.Recipient != RecipientOf(a) })
-	return len(own) < len(r.UsualOf(RecipientOf(a))) && slices.ContainsFunc(own, func(l record.Line) bool { return l.Name != "" && l.Name == strings.TrimSpace(a.Subject) })
-}
-
-// UnderWay reports whether an email of the customer had arrived, or was being sent, when the cancellation was answered.
-func (r *Run) UnderWay(c record.Cancel) bool {
-	overlaps := func(a Attempt) bool { return a.Stored || a.To == 0 || a.To > c.From }
-	return slices.ContainsFunc(r.AttemptsTo[c.Email], func(a Attempt) bool { return a.From < c.To && overlaps(a) })
-}
-
-// GraceBegan is when a cancellation was acknowledged. If the sender was kept down then, it is that sender's first
-// attempt during the fault: nothing else shows how long it took to start.
-func (r *Run) GraceBegan(c record.Cancel) int64 {
-	if !r.Happened(0, c.From, KeptDown) {
-		return c.To
-	}
-	first, _ := Find(r.Attempts, func(a Attempt) bool { return c.To < a.From && a.From < r.Repaired })
-	return max(c.To, first.From)
+func StillWanted(m *Model, rec *Record, a Attempt) bool {
+	own := slices.DeleteFunc(slices.Clone(rec.Listed), func(l record.Line) bool { return l.Recipient != RecipientOf(a) })
+	return len(own) < len(m.UsualOf(RecipientOf(a))) && slices.ContainsFunc(own, func(l record.Line) bool { return l.Name != "" && l.Name == strings.TrimSpace(a.Subject) })
 }

@@ -11,25 +11,25 @@ import (
 
 // RemindsOfOrder reports whether a reminder to a customer who has cancelled is about the cancelled order: it is what
 // customers get who have not cancelled, it has a number or a code of that order, and expect does not list it.
-func (r *Run) RemindsOfOrder(a Attempt) bool {
-	customer, own := RecipientOf(a), r.Contents[a.ID]
-	listed := r.lists(func(l record.Line) bool { return l.Recipient == customer && Shape(l.Name) == Shape(a.Subject) })
+func RemindsOfOrder(m *Model, rec *Record, a Attempt) bool {
+	customer, own := RecipientOf(a), rec.Contents[a.ID]
+	listed := rec.lists(func(l record.Line) bool { return l.Recipient == customer && Shape(l.Name) == Shape(a.Subject) })
 	if listed || own.Parts == nil {
 		return false
 	}
 	var equal bool
 	var ofOrder []*content.Email // the customer's emails that are no reminders
 	var ofAnother *content.Email // the same reminder to somebody else
-	for _, run := range append([]*Record{r.Record}, r.FaultFreeRuns...) {
+	for _, run := range append([]*Record{rec}, m.FaultFreeRuns...) {
 		for _, b := range Filter(run.Rows, stored) {
 			theirs := run.Contents[b.ID]
 			_, cancelled := run.CancelOf(RecipientOf(b))
-			isReminder := run.ClockAhead(b.From) > r.Delay
+			isReminder := run.ClockAhead(b.From) > m.Delay
 			switch {
 			case theirs.Parts == nil:
 			case !isReminder && RecipientOf(b) == customer:
 				ofOrder = append(ofOrder, theirs.Parts)
-			case isReminder && !cancelled && r.oneReminder(a.Subject, b.Subject):
+			case isReminder && !cancelled && m.oneReminder(a.Subject, b.Subject):
 				equal = equal || theirs.Shape == own.Shape
 				if ofAnother == nil && RecipientOf(b) != customer {
 					ofAnother = theirs.Parts

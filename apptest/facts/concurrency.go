@@ -114,6 +114,6 @@ func (r *Record) keptDuring(c Connection, a Attempt) bool {
 
 // isThreaded is [Record.hasThreads] for this run and those without a fault. An attempt that the fake saw only after its
 // sender's death counts too: the fake was behind, so the order of the attempts shows nothing.
-func (r *Run) isThreaded() bool {
+func isThreaded(r *Run) bool {
 	return slices.ContainsFunc(r.Attempts, r.ReadAfterEnd) || r.hasThreads() || slices.ContainsFunc(r.FaultFreeRuns, (*Record).hasThreads)
 }

@@ -47,18 +47,13 @@ func (m *Model) CustomerMessages(r *Record) []*Message {
 }
 
 // Messages are all of a run, the failed ones too, each read by its template.
-func (r *Run) Messages() []*Message {
+func Messages(r *Run) []*Message {
 	emails := slices.AppendSeq(slices.Collect(maps.Values(r.EmailsOf(r.Record))), maps.Values(r.Emails)) // the first are also those set aside
 	all := MessagesOf(r.Record, append(emails, r.Others)...)
 	for _, s := range all {
 		s.Read(r.templateOf(Shape(s.Attempt.Subject)))
 	}
 	return all
-}
-
-// HasOwnEmails reports whether a recipient is a customer, in this run or without a fault.
-func (r *Run) HasOwnEmails(address string) bool {
-	return len(r.Promises[address]) > 0 || r.GetsOwnEmails(address)
 }
 
 func (m *Model) learnContent() *UsualContent {

@@ -17,14 +17,8 @@ func (r *Record) Defers(recipient string) bool {
 	return r.Deferral != nil && r.Deferral.Recipient == recipient
 }
 
-// BehindDeferral reports whether a customer got no attempt while another address was deferred.
-func (r *Run) BehindDeferral(customer string) bool {
-	isDeferring := r.Deferral != nil && r.Deferral.Until == 0
-	return isDeferring && !r.Defers(customer) && len(r.AttemptsTo[customer]) == 0
-}
-
 // CirclesAtDeferral reports whether the deferred address was tried again and again since any other email first arrived.
-func (r *Run) CirclesAtDeferral() bool {
+func CirclesAtDeferral(r *Run) bool {
 	var progress int64
 	for _, d := range r.Arrived() {
 		progress = max(progress, d.Copies[0].From)
@@ -34,7 +28,7 @@ func (r *Run) CirclesAtDeferral() bool {
 
 // endlesslyDeferred reports whether an attempt is one of those that may go on for as long as the deferral does. They
 // must not keep the clock from moving.
-func (r *Run) endlesslyDeferred(a Attempt) bool {
-	own := r.AttemptsTo[RecipientOf(a)]
-	return r.Defers(RecipientOf(a)) && a.Fault != "" && slices.IndexFunc(own, func(b Attempt) bool { return b.ID == a.ID }) >= maxTouches
+func endlesslyDeferred(rec *Record, h *History, a Attempt) bool {
+	own := h.AttemptsTo[RecipientOf(a)]
+	return rec.Defers(RecipientOf(a)) && a.Fault != "" && slices.IndexFunc(own, func(b Attempt) bool { return b.ID == a.ID }) >= maxTouches
 }

@@ -15,7 +15,7 @@ const RecordingTime = 2 * time.Second
 // Unavoidable reports whether the sender could not know that the first attempt had stored the
 // email. Either the reply was lost, or the sender was killed before it could record it. A pause
 // that lasted until the second attempt counts too, and so does a reply that was held for too long. Of the
-// duplicates that a broken step or service explains, [Run.QueuedTwice] takes some back.
+// duplicates that a broken step or service explains, [QueuedTwice] takes some back.
 func (h *History) Unavoidable(first, second Attempt) bool {
 	switch {
 	case h.FollowsHeldReply(first):

@@ -23,7 +23,7 @@ type Hang struct {
 func (h Hang) Lasted() time.Duration { return Since(h.To, h.Since) }
 
 // Hangs lists them, the repeats last. One that still runs ends with the record.
-func (r *Run) Hangs() (all []Hang) {
+func Hangs(r *Run) (all []Hang) {
 	orders := slices.Concat(r.Orders, Map(r.Repeats, func(p record.Repeat) record.Order { return p.Order }))
 	for _, o := range Filter(orders, func(o record.Order) bool { return o.Hung || o.To == 0 && o.Failed == "" }) {
 		o.To = cmp.Or(o.To, r.Closed)

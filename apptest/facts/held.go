@@ -60,7 +60,7 @@ func (h *History) FollowsHeldReply(a Attempt) bool {
 
 // endOfHang is when the first attempt ended that hung after a long wait for a reply, 0 if none did. A client that reads
 // its replies out of step hangs until its next timeout. Only then does it show whether the later emails are late or lost.
-func (r *Run) endOfHang() int64 {
+func endOfHang(r *Run) int64 {
 	if r.held == nil {
 		return 0
 	}

@@ -16,11 +16,11 @@ type Quote struct{ record.LogLine }
 //
 // Without a fault, nothing says which lines are new. There it is an error, or a line about this customer that is no routine.
 // Nothing shows which process writes a log file, so the lines of such a file are selected by their time alone.
-func (r *Run) QuoteIn(w Window) *Quote {
+func QuoteIn(r *Run, w Window) *Quote {
 	var best *Quote
 	byShape := map[string]*Quote{}
 	for _, l := range r.Logged {
-		if !r.mayConcern(l, w) {
+		if !mayConcern(r, l, w) {
 			continue
 		}
 		q := byShape[l.File+l.Shape]
@@ -37,26 +37,26 @@ func (r *Run) QuoteIn(w Window) *Quote {
 	return best
 }
 
-func (r *Run) mayConcern(l record.Logged, w Window) bool {
+func mayConcern(r *Run, l record.Logged, w Window) bool {
 	if l.At < w.From {
 		return false
 	}
 	if strings.Contains(strings.ToLower(l.Text), w.Recipient) {
-		return !r.FaultFree() || !r.isRoutine(l)
+		return !r.FaultFree() || !isRoutine(r.Record, r.Deliveries, l)
 	}
 	ofProcess := l.Process == "" || len(w.Processes) == 0 || slices.Contains(w.Processes, l.Process)
 	telling := l.IsError || !r.FaultFree()
-	return ofProcess && telling && w.Has(l.At) && !r.hasCustomerIn(l.Text)
+	return ofProcess && telling && w.Has(l.At) && !hasCustomerIn(r.Promises, l.Text)
 }
 
 // isRoutine reports whether such a line was also logged for a customer whose emails have all arrived once.
-func (r *Run) isRoutine(l record.Logged) bool {
-	return slices.ContainsFunc(r.Logged, func(other record.Logged) bool {
+func isRoutine(rec *Record, deliveries []Delivery, l record.Logged) bool {
+	return slices.ContainsFunc(rec.Logged, func(other record.Logged) bool {
 		if other.Shape != l.Shape {
 			return false
 		}
 		text := strings.ToLower(other.Text)
-		named := Filter(r.Deliveries, func(d Delivery) bool { return !d.Optional && strings.Contains(text, d.Promise.Recipient) })
+		named := Filter(deliveries, func(d Delivery) bool { return !d.Optional && strings.Contains(text, d.Promise.Recipient) })
 		harmed := func(d Delivery) bool { return d.Email == nil || len(d.Copies) > 1 }
 		return len(named) > 0 && !slices.ContainsFunc(named, harmed)
 	})
@@ -73,9 +73,9 @@ func (q *Quote) rank() int {
 	return 2
 }
 
-func (r *Run) hasCustomerIn(text string) bool {
+func hasCustomerIn(promises map[string][]Promise, text string) bool {
 	text = strings.ToLower(text)
-	for recipient := range r.Promises {
+	for recipient := range promises {
 		if strings.Contains(text, recipient) {
 			return true
 		}

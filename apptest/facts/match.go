@@ -53,39 +53,14 @@ func (m *Model) EmailsOf(r *Record) map[string][]*Email {
 	return all
 }
 
-// IsReminder reports whether moving the clock causes such an attempt without any fault too.
-func (r *Run) IsReminder(a Attempt) bool {
-	return r.ClockAhead(a.From) > r.Delay && FitsAny(r.Reminders, Shape(a.Subject))
-}
-
-// unpromised sorts the emails of a recipient to whom none was promised.
-func (r *Run) unpromised(recipient string) {
-	_, ordered := r.Promises[recipient]
-	for _, e := range r.Emails[recipient] {
-		byClock := r.tomorrow[recipient] && !r.Expect || r.ClockAhead(e.Copies[0].From) > r.Delay
-		companion := r.Accompanied && len(e.With) > 0
-		noCustomer := r.Order || role.MatchString(recipient) || companion
-		switch {
-		case byClock && FitsAny(r.Later, e.Shape):
-		case r.IsStaff[recipient], !FitsAny(r.Kinds, e.Shape), !ordered && noCustomer:
-			r.Others = append(r.Others, e)
-		case !r.Expect:
-			r.Strangers = append(r.Strangers, e)
-		default:
-			e.Why = "expect does not list it"
-			r.Unexpected = append(r.Unexpected, e)
-		}
-	}
-}
-
 // OnlyExtended reports whether a changed email has its usual text, and its usual subject with more words.
-func (r *Run) OnlyExtended(d Delivery) bool {
+func OnlyExtended(m *Model, d Delivery) bool {
 	usual := Shape(d.Promise.Subject)
-	return d.Shape != usual && strings.Contains(d.Shape, usual) && slices.Contains(r.Texts[usual], d.Content.Shape)
+	return d.Shape != usual && strings.Contains(d.Shape, usual) && slices.Contains(m.Texts[usual], d.Content.Shape)
 }
 
 // MeantFor returns the other customer whose email this is, "" if nothing shows that.
-func (r *Run) MeantFor(e *Email) string {
+func MeantFor(r *Run, e *Email) string {
 	customer := func(address string) bool { _, is := r.Promises[address]; return is }
 	if len(r.Usual) == 0 && !r.Order {
 		return ""
@@ -104,13 +79,13 @@ func (r *Run) MeantFor(e *Email) string {
 	switch batches := r.share || r.alike || len(r.Usual) == 0; {
 	case owner == e.Recipient:
 		return ""
-	case owner != "" && (slices.Contains(sharers, owner) || r.stillOwns(owner, e)):
+	case owner != "" && (slices.Contains(sharers, owner) || stillOwns(r, owner, e)):
 		return owner
 	case len(sharers) == 0 || batches:
 		return ""
 	}
 	// A mailer that keeps its recipients adds the right one last.
-	newest := slices.MaxFunc(append(sharers, e.Recipient), func(a, b string) int { return cmp.Compare(r.firstTried(a), r.firstTried(b)) })
+	newest := slices.MaxFunc(append(sharers, e.Recipient), func(a, b string) int { return cmp.Compare(firstTried(r.History, a), firstTried(r.History, b)) })
 	if newest == e.Recipient {
 		return ""
 	}
@@ -120,7 +95,7 @@ func (r *Run) MeantFor(e *Email) string {
 // stillOwns reports whether a subject or text is that of its usual customer in this run too. It is
 // not if ids have shifted, or if one was given again after a rollback. Test data that is picked from a list by $N
 // repeats for a newcomer.
-func (r *Run) stillOwns(owner string, e *Email) bool {
+func stillOwns(r *Run, owner string, e *Email) bool {
 	if r.isNewcomer(e.Recipient) {
 		return false
 	}
@@ -138,8 +113,8 @@ func (r *Run) stillOwns(owner string, e *Email) bool {
 }
 
 // firstTried is the ID of the first attempt to a recipient.
-func (r *Run) firstTried(recipient string) int64 {
-	return r.Attempts[slices.IndexFunc(r.Attempts, func(a Attempt) bool { return RecipientOf(a) == recipient })].ID
+func firstTried(h *History, recipient string) int64 {
+	return h.Attempts[slices.IndexFunc(h.Attempts, func(a Attempt) bool { return RecipientOf(a) == recipient })].ID
 }
 
 // ofChannel keeps the promises that a line without a name stands for. If expect lists no text

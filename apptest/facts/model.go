@@ -482,3 +482,6 @@ func (m *Model) GetsOwnEmails(address string) bool {
 	staff := m.IsStaff[address] || role.MatchString(address)
 	return m.Usual[address] != nil || m.tomorrow[address] && !staff
 }
+
+// FailedOrderMayExist reports whether nothing in the file says if a failed order is owed its email.
+func (m *Model) FailedOrderMayExist() bool { return !m.Expect && !m.FailedOrderIsVoid }

@@ -96,7 +96,7 @@ func (r *Record) BehindDead(customer string) bool { return r.Dead != nil && r.De
 
 // DeadProgress is when the application last got on with the dead addresses before the good one had its emails, 0 without
 // any. Three attempts for each count, for three minutes. It is slow if it got on later, and circles if it only repeated some.
-func (r *Run) DeadProgress() (at int64, slow, circles bool) {
+func DeadProgress(r *Run) (at int64, slow, circles bool) {
 	if r.Dead == nil || r.Dead.Good == "" {
 		return 0, false, false
 	}

@@ -42,7 +42,7 @@ func (u Use) Tries(id int64) []record.Open {
 
 // Uses leaves out the emails that an application may revoke: those of orders that were cancelled, that
 // expect no longer lists, or that a later order has replaced.
-func (r *Run) Uses() (all []Use) {
+func Uses(r *Run) (all []Use) {
 	if !r.Open {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (m *Model) learnOpens(runs []*Record) {
 	}
 	var all []Use
 	for _, r := range runs {
-		uses := m.Read(r.Unswept()).Uses()
+		uses := Uses(m.Read(r.Unswept()))
 		all, o.Lifetimes = append(all, uses...), append(o.Lifetimes, r.Survived(uses)...)
 	}
 	for _, u := range all {
@@ -215,22 +215,10 @@ func (r *Record) followsOpen() func(Attempt) bool {
 	return func(a Attempt) bool { return after(a) && !usual[r.shapes(a)] }
 }
 
-// setFollowUpsAside takes from a run the emails that open has caused. No order has promised them.
-func (r *Run) setFollowUpsAside() {
-	if len(r.Opens) == 0 {
-		return
-	}
-	for recipient, emails := range r.Emails {
-		r.Emails[recipient] = slices.DeleteFunc(emails, func(e *Email) bool {
-			return e.Copies[0].From > r.Opens[0].From && r.Opened.followUps[r.shapes(e.Copies[0])]
-		})
-	}
-}
-
 // ToOpen returns, for each email that has not worked yet, the copies with fewer tries than maxTries, the newest first.
 // The last customer comes first too: then an earlier email that works shows that a later one has not expired.
 func (m *Model) ToOpen(r *Record, maxTries int) (all [][]Attempt) {
-	uses, began := m.Read(r).Uses(), map[string]int64{}
+	uses, began := Uses(m.Read(r)), map[string]int64{}
 	for _, u := range slices.Backward(uses) {
 		began[u.Promise.Recipient] = u.AllCopies[0].From
 	}
@@ -284,7 +272,7 @@ func (m *Model) orderedAt(r *Record, a Attempt) (from, to int64) {
 	return from, min(to, a.From)
 }
 
-func (r *Run) AgesOf(u Use) (age Ages) {
+func AgesOf(r *Run, u Use) (age Ages) {
 	first := u.AllCopies[0]
 	from, made := r.orderedAt(r.Record, first)
 	if tried := r.AttemptsOf(u.Delivery)[0]; tried.From < first.From { // the first attempt may have made the token
@@ -367,11 +355,11 @@ func (m *Model) Sample(r *Record, p Probe) (a Attempt, age time.Duration, ok boo
 // MeasuredLifetimes is what the run of some probes has shown.
 func (m *Model) MeasuredLifetimes(rec *Record) []record.Lifetime {
 	r := m.Read(rec)
-	uses := r.Uses()
+	uses := Uses(r)
 	all := r.Survived(uses)
 	for _, u := range uses {
 		if u.Failed() && !u.Last().Hung {
-			all = append(all, record.Lifetime{Subject: u.Name(), Age: r.AgesOf(u).MaxAge})
+			all = append(all, record.Lifetime{Subject: u.Name(), Age: AgesOf(r, u).MaxAge})
 		}
 	}
 	return all

@@ -13,25 +13,25 @@ const noticeTime = 5 * time.Second
 
 // QueuedTwice reports whether a duplicate that a broken step or service explains is avoidable all the same: nothing
 // has touched the send of the copy before it, so an earlier step must have been repeated.
-func (r *Run) QueuedTwice(earlier []Attempt, second Attempt) bool {
+func QueuedTwice(r *Run, earlier []Attempt, second Attempt) bool {
 	first := earlier[len(earlier)-1]
 	if !r.LimitsQueuedTwice || len(r.Cases) == 0 || !r.Unavoidable(first, second) {
 		return false
 	}
-	if r.FollowsHeldReply(first) || outcomeHidden(first) || r.senderInterrupted(first, second) {
+	if r.FollowsHeldReply(first) || outcomeHidden(first) || senderInterrupted(r, first, second) {
 		return false
 	}
 	return !slices.ContainsFunc(r.Cases, func(c Case) bool {
 		// A case can lose the record of one copy. The faults of a schedule overlap, and cause theirs in any order.
 		spent := !r.chained && len(earlier) > 1 && first.From >= c.From
-		lostRecord := r.wasUnrecorded(first, c) && r.mayLoseRecord(c, first)
+		lostRecord := wasUnrecorded(r.Record, r.History, first, c) && mayLoseRecord(r.History, c, first)
 		return !spent && c.From <= second.From && lostRecord
 	})
 }
 
 // senderInterrupted reports whether the sender of an attempt was gone or paused before it could record the send, in a
 // way that no case shows by itself.
-func (r *Run) senderInterrupted(first, second Attempt) bool {
+func senderInterrupted(r *Run, first, second Attempt) bool {
 	if first.PeerGone {
 		return true
 	}
@@ -40,25 +40,25 @@ func (r *Run) senderInterrupted(first, second Attempt) bool {
 	}
 	end, ended := r.Senders.EndOf(first)
 	crashedBefore := ended && end.Crashed() && end.At <= second.From
-	return crashedBefore && r.wasUnrecorded(first, Case{Case: faults.Case{From: end.At}})
+	return crashedBefore && wasUnrecorded(r.Record, r.History, first, Case{Case: faults.Case{From: end.At}})
 }
 
 // wasUnrecorded reports whether the send of an attempt may not have been recorded when a case began.
-func (r *Run) wasUnrecorded(a Attempt, c Case) bool {
-	if r.chained {
-		return r.inProgress(c, []Attempt{a})
+func wasUnrecorded(rec *Record, h *History, a Attempt, c Case) bool {
+	if h.chained {
+		return h.inProgress(c, []Attempt{a})
 	}
 	if c.Met(RecipientOf(a)) {
 		return true
 	}
-	own, _ := r.CaseOf(RecipientOf(a))
+	own, _ := rec.CaseOf(RecipientOf(a))
 	seenRecorded := a.From < own.Recorded && own.Recorded < c.From
 	return !seenRecorded && (a.To == 0 || Since(c.From, a.To) < RecordingTime)
 }
 
 // mayLoseRecord reports whether a case can have lost the record of a send, or have kept its sender waiting.
-func (r *Run) mayLoseRecord(c Case, a Attempt) bool {
-	held := c.Slow() || (r.chained && Since(c.To, c.From) >= RecordingTime)
+func mayLoseRecord(h *History, c Case, a Attempt) bool {
+	held := c.Slow() || (h.chained && Since(c.To, c.From) >= RecordingTime)
 	switch {
 	case !c.AtStep():
 		return a.From <= reconnected(c) || (held && c.Sends)

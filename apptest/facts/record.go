@@ -2,7 +2,8 @@
 // which attempts belong to each, what was broken when, and what a sender could know. It decides no verdict.
 //
 // A [Model] is learned from the runs without a fault. [Model.Read] gives the [Run] that the checks of package judge
-// read. Only this package parses labels, commands and the formats of older records. It reads no file, no network
+// read. A question about one subject, such as a flood or a queued retry, is a function or a type in that subject's file.
+// Only this package parses labels, commands and the formats of older records. It reads no file, no network
 // and no clock.
 package facts
 

@@ -68,13 +68,3 @@ func FirstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	return line
 }
-
-// Recovered reports whether a new order has succeeded after the fault and after an instant, and its email has arrived.
-func (r *Run) Recovered(after int64) bool {
-	return slices.ContainsFunc(r.ordersAfterFault(r.Record), func(o record.Order) bool {
-		own := func(d Delivery) bool {
-			return d.Promise.Recipient == o.Email || !r.IsCustomer(o.Email) && r.AttemptsOf(d)[0].From > o.From
-		}
-		return !failed(o) && o.From > after && slices.ContainsFunc(r.Arrived(), own)
-	})
-}

@@ -8,32 +8,32 @@ import (
 )
 
 // IsRetryProbe reports whether a customer's email was rejected as the [record.RetryProbe].
-func (r *Run) IsRetryProbe(customer string) bool {
-	rejection, rejected := r.ProbeRejection()
+func IsRetryProbe(rec *Record, h *History, customer string) bool {
+	rejection, rejected := ProbeRejection(rec, h)
 	return rejected && RecipientOf(rejection) == customer
 }
 
 // ProbeRejection returns the attempt that was rejected as the [record.RetryProbe].
-func (r *Run) ProbeRejection() (Attempt, bool) {
-	if r.RetryProbe == nil || len(r.Cases) == 0 {
+func ProbeRejection(rec *Record, h *History) (Attempt, bool) {
+	if rec.RetryProbe == nil || len(h.Cases) == 0 {
 		return Attempt{}, false
 	}
-	return Find(r.AttemptsTo[r.RetryProbe.Customer], r.RejectedForNow)
+	return Find(h.AttemptsTo[rec.RetryProbe.Customer], h.RejectedForNow)
 }
 
 // ProbeMissing reports whether the email that was rejected as the probe has not arrived.
-func (r *Run) ProbeMissing() bool {
-	_, rejected := r.ProbeRejection()
+func ProbeMissing(r *Run) bool {
+	_, rejected := ProbeRejection(r.Record, r.History)
 	return rejected && slices.ContainsFunc(r.Missing(), func(d Delivery) bool { return d.Promise.Recipient == r.RetryProbe.Customer })
 }
 
 // ProbeHasControl reports whether rejected-once has shown a retry after a rejection like that of the probe.
-func (r *Run) ProbeHasControl() bool {
-	rejection, rejected := r.ProbeRejection()
-	if !rejected || r.RetryProbe.Control == nil {
+func ProbeHasControl(rec *Record, h *History) bool {
+	rejection, rejected := ProbeRejection(rec, h)
+	if !rejected || rec.RetryProbe.Control == nil {
 		return false
 	}
-	return r.RetryProbe.Control.Partial || !r.acceptedForAnother(rejection)
+	return rec.RetryProbe.Control.Partial || !h.acceptedForAnother(rejection)
 }
 
 func (h *History) acceptedForAnother(rejected Attempt) bool {
@@ -41,7 +41,7 @@ func (h *History) acceptedForAnother(rejected Attempt) bool {
 }
 
 // RetryControl reads a run of rejected-once. It is nil unless the application itself has retried each rejected email.
-func (r *Run) RetryControl() *record.RetryControl {
+func RetryControl(r *Run) *record.RetryControl {
 	if len(r.Missing()) > 0 || r.OrdersFailed() > 0 {
 		return nil
 	}

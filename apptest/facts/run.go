@@ -2,10 +2,8 @@ package facts
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"mailproof/apptest/record"
 )
@@ -27,37 +25,27 @@ type Run struct {
 	references                    []Reference
 }
 
-// Read turns a record into facts: it gives each email that arrived to its promise.
-func (m *Model) Read(rec *Record) *Run {
-	m = m.WithBackoff(rec.Backoff)
-	if o := rec.LongOutage; o != nil && o.Required {
-		m = m.WithOutage(o.Length)
+// Delivery is a promise, and what became of it.
+type Delivery struct {
+	Promise
+	*Email // nil if it has not arrived
+	// Changed is true if only its recipient ties the email to the promise: its subject matches nothing.
+	Changed bool
+	// Handover is set for an email that has not arrived, and that handed-over lists.
+	Handover Handover
+}
+
+// Name is the subject, as far as it is known.
+func (d Delivery) Name() string {
+	switch {
+	case d.Email != nil:
+		return d.Email.Subject
+	case d.FixedSubject:
+		return d.Promise.Subject
+	case !d.kind.Telling():
+		return ""
 	}
-	rec, endedBefore := rec.withUnreadReplies()
-	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: m.promised(rec), Emails: m.EmailsOf(rec)}
-	r.Cases, r.chained, r.repeatedOrders = rec.injectedCases(), rec.Schedule != nil, rec.Repeats
-	r.Parallel = max(r.Parallel, m.usualParallel)
-	r.held = rec.longHeldReply()
-	r.endedBefore = endedBefore
-	r.programs = rec.programsBySession()
-	r.threaded = sync.OnceValue(r.isThreaded)
-	r.Senders = &Senders{rec: rec, history: r.History, command: "workload"}
-	if m.Order {
-		r.Senders.command = "order"
-	}
-	r.setAside()
-	recipients := slices.AppendSeq(slices.Collect(maps.Keys(r.Promises)), maps.Keys(r.Emails))
-	// customer2 comes before customer10.
-	slices.SortFunc(recipients, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) })
-	for _, recipient := range slices.Compact(recipients) {
-		if len(r.Promises[recipient]) == 0 {
-			r.unpromised(recipient)
-		} else {
-			r.deliver(recipient)
-		}
-	}
-	r.noteHandovers()
-	return r
+	return strings.ReplaceAll(string(d.kind), AnyWords, "…")
 }
 
 // Missing returns the promises that were not kept.
@@ -65,14 +53,9 @@ func (r *Run) Missing() []Delivery {
 	return slices.DeleteFunc(slices.Clone(r.Deliveries), func(d Delivery) bool { return d.Email != nil || d.Optional })
 }
 
-// AllQueued reports whether pending counts exactly the missing emails.
-func (r *Run) AllQueued() bool {
-	return r.Pending != nil && *r.Pending == len(r.Missing())
-}
-
 // Outstanding counts the emails that are worth waiting for. A changed one may be a notice, with the real one still to come.
 func (r *Run) Outstanding() int {
-	return len(r.Missing()) + len(Filter(r.Deliveries, func(d Delivery) bool { return d.Changed && !r.OnlyExtended(d) }))
+	return len(r.Missing()) + len(Filter(r.Deliveries, func(d Delivery) bool { return d.Changed && !OnlyExtended(r.Model, d) }))
 }
 
 // Arrived returns the promises that have their email.
@@ -100,51 +83,15 @@ func (r *Run) AttemptsOf(d Delivery) []Attempt {
 	return all
 }
 
-// Delivery is a promise, and what became of it.
-type Delivery struct {
-	Promise
-	*Email // nil if it has not arrived
-	// Changed is true if only its recipient ties the email to the promise: its subject matches nothing.
-	Changed bool
-	// Handover is set for an email that has not arrived, and that handed-over lists.
-	Handover Handover
+// Forgotten reports whether a broken step or service has lost the order itself: expect does not list it,
+// and no service was seen to store it.
+func Forgotten(rec *Record, h *History, customer string) bool {
+	p, met := rec.CaseOf(customer)
+	broken := met && len(h.Cases) > 0 && len(rec.Orders) > 0
+	unlisted := rec.Listed != nil && !rec.ExpectLists(customer)
+	traceless := !slices.Contains(p.Committed, customer) && len(h.AttemptsTo[customer]) == 0
+	return broken && unlisted && traceless
 }
-
-// Name is the subject, as far as it is known.
-func (d Delivery) Name() string {
-	switch {
-	case d.Email != nil:
-		return d.Email.Subject
-	case d.FixedSubject:
-		return d.Promise.Subject
-	case !d.kind.Telling():
-		return ""
-	}
-	return strings.ReplaceAll(string(d.kind), AnyWords, "…")
-}
-
-// setAside takes from a run what is not matched with promises: notices of a cancellation, and bulk emails.
-// Who may have cancelled need not get the emails.
-func (r *Run) setAside() {
-	r.setBulkAside()
-	r.setFollowUpsAside()
-	for _, c := range r.Cancels {
-		listed := slices.ContainsFunc(r.Listed, func(l record.Line) bool { return l.Recipient == c.Email })
-		if Acknowledged(c) || !listed {
-			r.Promises[c.Email] = r.promisesTo(c.Email, true)
-		}
-		r.Emails[c.Email] = slices.DeleteFunc(r.Emails[c.Email], func(e *Email) bool {
-			notice := e.Copies[0].From >= c.From && !r.IsReminder(e.Copies[0]) && r.PurposeOf(e.Copies[0], c) != ForOrder
-			if notice {
-				r.Others = append(r.Others, e)
-			}
-			return notice
-		})
-	}
-}
-
-// FailedOrderMayExist reports whether nothing in the file says if a failed order is owed its email.
-func (m *Model) FailedOrderMayExist() bool { return !m.Expect && !m.FailedOrderIsVoid }
 
 // HalfDone returns the customers whose order failed after a service had stored something for it, and
 // who have no email. Only the file can say whether they should have one.
@@ -157,7 +104,7 @@ func (r *Run) HalfDone() (customers []string) {
 		committed = append(committed, c.Committed...)
 	}
 	for _, o := range r.Orders {
-		isSilent := len(r.Emails[o.Email]) == 0 && !r.handedOverTo(o.Email)
+		isSilent := len(r.Emails[o.Email]) == 0 && !handedOverTo(r, o.Email)
 		if r.unconfirmed(o) && slices.Contains(committed, o.Email) && isSilent {
 			customers = append(customers, o.Email)
 		}
@@ -165,30 +112,90 @@ func (r *Run) HalfDone() (customers []string) {
 	return customers
 }
 
-// Forgotten reports whether a broken step or service has lost the order itself: expect does not list it,
-// and no service was seen to store it.
-func (r *Run) Forgotten(customer string) bool {
-	p, met := r.CaseOf(customer)
-	broken := met && len(r.Cases) > 0 && len(r.Orders) > 0
-	unlisted := r.Listed != nil && !r.ExpectLists(customer)
-	traceless := !slices.Contains(p.Committed, customer) && len(r.AttemptsTo[customer]) == 0
-	return broken && unlisted && traceless
+// JustifiedHandovers returns the emails that have not arrived, and that an operator knows of for a good reason.
+func (r *Run) JustifiedHandovers() []Delivery {
+	return Filter(r.Deliveries, func(d Delivery) bool { return d.Handover == JustifiedHandover })
 }
 
-// deliver matches the emails of a customer with the promises.
-func (r *Run) deliver(recipient string) {
-	var own []*Email
-	for _, e := range r.Emails[recipient] {
-		if owner := r.MeantFor(e); owner != "" && !r.IsReminder(e.Copies[0]) {
-			e.Why = "it is the email of " + owner
-			r.Unexpected = append(r.Unexpected, e)
-		} else {
-			own = append(own, e)
+// MissedReminders fell due during a long outage, and none of their kind has arrived.
+func (r *Run) MissedReminders() []Attempt {
+	o := r.LongOutage
+	if o == nil || o.Reminded == "" {
+		return nil
+	}
+	arrived := Filter(r.AttemptsTo[o.Reminded], func(a Attempt) bool { return a.Stored && r.IsReminder(a) })
+	return Filter(r.RemindersWithin(o.Reminded, o.Length), func(usual Attempt) bool {
+		return !slices.ContainsFunc(arrived, func(a Attempt) bool {
+			return shareKind(r.Reminders, Shape(a.Subject), Shape(usual.Subject)) || Shape(a.Subject) == Shape(usual.Subject)
+		})
+	})
+}
+
+// IsReminder reports whether moving the clock causes such an attempt without any fault too.
+func (r *Run) IsReminder(a Attempt) bool {
+	return r.ClockAhead(a.From) > r.Delay && FitsAny(r.Reminders, Shape(a.Subject))
+}
+
+// HasOwnEmails reports whether a recipient is a customer, in this run or without a fault.
+func (r *Run) HasOwnEmails(address string) bool {
+	return len(r.Promises[address]) > 0 || r.GetsOwnEmails(address)
+}
+
+// Emptied reports whether a customer got a copy of an email without the text that it needs.
+func (r *Run) Emptied(e *Email) bool {
+	_, ordered := r.Promises[e.Recipient]
+	customer := ordered || r.GetsOwnEmails(e.Recipient)
+	empty := slices.ContainsFunc(e.Copies, func(a Attempt) bool { return r.Contents[a.ID].Shape == noText })
+	return customer && empty && r.needsText(e.Shape)
+}
+
+// References is empty unless a single order got an email.
+func (r *Run) References() []Reference {
+	if r.references == nil && len(r.AloneEmails) > 0 {
+		r.references = slices.Clone(r.usualReferences())
+		for i, similar := range similarToAlone(r) {
+			r.references[i].Current = versionsOf(similar, r.references[i].fixed)
 		}
 	}
-	m := matcher{model: r.Model, rec: r.Record, history: r.History, isReminder: r.IsReminder}
-	m.match(r.Promises[recipient], own)
-	r.Deliveries = append(r.Deliveries, m.own...)
-	r.Unexpected = append(r.Unexpected, m.unexpected...)
-	r.Others = append(r.Others, m.others...)
+	return r.references
+}
+
+// PendingJobs counts the emails that the application says it still has to send; -1 if pending has not run.
+func (r *Run) PendingJobs() int { return r.pendingIn(r.Record) }
+
+// FaultEnded is when within begins: after the orders, the fault, and the last attempt that it touched.
+func (r *Run) FaultEnded() int64 {
+	progress, _, _ := DeadProgress(r)
+	ended := max(r.Ordered, r.Repaired, progress)
+	if r.Deferral != nil {
+		ended = max(ended, r.Deferral.Until)
+	}
+	if r.Ever(Killed, Terminated) {
+		ended = max(ended, r.Repaired+r.Again.Nanoseconds())
+	}
+	for _, attempts := range r.AttemptsTo {
+		touched := slices.DeleteFunc(slices.Clone(attempts), func(a Attempt) bool { return a.Fault == "" || !r.Matters(a) })
+		for _, a := range touched[:min(len(touched), maxTouches)] {
+			ended = max(ended, cmp.Or(a.To, min(r.Closed, a.From+LongestAttempt.Nanoseconds())))
+		}
+	}
+	return ended
+}
+
+// Matters is false for attempts that may go on for ever without harm to a customer.
+func (r *Run) Matters(a Attempt) bool {
+	_, customer := r.Promises[RecipientOf(a)]
+	unknown, alike := a.Recipient == "" || len(r.Usual) == 0, !r.IsStaff[RecipientOf(a)] && FitsAny(r.Kinds, Shape(a.Subject))
+	mayBeCustomer := customer || unknown || alike
+	return mayBeCustomer && !r.Refuses(a.Recipient)
+}
+
+// Recovered reports whether a new order has succeeded after the fault and after an instant, and its email has arrived.
+func (r *Run) Recovered(after int64) bool {
+	return slices.ContainsFunc(r.ordersAfterFault(r.Record), func(o record.Order) bool {
+		own := func(d Delivery) bool {
+			return d.Promise.Recipient == o.Email || !r.IsCustomer(o.Email) && r.AttemptsOf(d)[0].From > o.From
+		}
+		return !failed(o) && o.From > after && slices.ContainsFunc(r.Arrived(), own)
+	})
 }

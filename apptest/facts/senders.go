@@ -68,8 +68,8 @@ func (s *Senders) Of(a Attempt) Sender {
 }
 
 // SendingProcesses names those that have connected to the mail server, in this run or without a fault.
-func (r *Run) SendingProcesses() (names []string) {
-	for _, run := range append([]*Record{r.Record}, r.FaultFreeRuns...) {
+func SendingProcesses(m *Model, rec *Record) (names []string) {
+	for _, run := range append([]*Record{rec}, m.FaultFreeRuns...) {
 		for _, c := range run.Connections {
 			if c.Process != "" && !slices.Contains(names, c.Process) {
 				names = append(names, c.Process)

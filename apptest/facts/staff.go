@@ -99,13 +99,13 @@ func (m *Model) KnownBySubject(e *Email) bool {
 }
 
 // Unpromised lists the emails that no order has promised: to staff, to other people of an order, and in bulk.
-func (r *Run) Unpromised() []*Email {
+func Unpromised(r *Run) []*Email {
 	return slices.Concat(Filter(r.Others, func(e *Email) bool { return !r.IsCustomer(e.Recipient) }), r.bulk)
 }
 
 // SentOnce reports whether such an unpromised email has only one cause. The run without a fault shows that if
 // each order has its own. A bulk email has, unless all go to a few test addresses.
-func (r *Run) SentOnce(e *Email) bool {
+func SentOnce(r *Run, e *Email) bool {
 	texts, emails, repeated, accompanies := map[string]bool{}, 0, false, false
 	for _, o := range r.usualUnpromised {
 		if 2*likeness(o.Subject, e.Subject) > max(len(strings.Fields(o.Subject)), len(strings.Fields(e.Subject))) {

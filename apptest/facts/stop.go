@@ -28,8 +28,8 @@ type Stop struct {
 
 // StopOf says whether the sending has stopped in a run, and after what.
 func StopOf(r *Run) Stop {
-	stop := Stop{Customers: r.stoppedCustomers(), At: r.Began}
-	stop.Case, stop.HasCase = r.stopCase(stop.Customers)
+	stop := Stop{Customers: stoppedCustomers(r), At: r.Began}
+	stop.Case, stop.HasCase = stopCase(r.Record, r.History, stop.Customers)
 	if stop.HasCase {
 		stop.At = stop.Case.From
 	} else if len(r.Attempts) > 0 {
@@ -40,10 +40,10 @@ func StopOf(r *Run) Stop {
 
 // stoppedCustomers returns the last customers of a run, the last one first, if nothing was sent to any of them
 // although one ordered when all was repaired.
-func (r *Run) stoppedCustomers() (customers []string) {
-	injected, undisturbed := r.lastBreak(), false
+func stoppedCustomers(r *Run) (customers []string) {
+	injected, undisturbed := lastBreak(r.History), false
 	if injected == 0 {
-		injected = r.lastMailFault()
+		injected = lastMailFault(r.Record, r.History)
 	}
 	for _, o := range slices.Backward(r.Orders) {
 		if len(r.AttemptsTo[o.Email]) > 0 {
@@ -60,15 +60,15 @@ func (r *Run) stoppedCustomers() (customers []string) {
 }
 
 // BrokeApplication reports whether the fault has met a process, a step or a service, and not only the mail server.
-func (r *Run) BrokeApplication() bool { return r.lastBreak() > 0 }
+func BrokeApplication(h *History) bool { return lastBreak(h) > 0 }
 
-func (r *Run) lastBreak() (at int64) {
-	for _, e := range r.ProcessEvents {
+func lastBreak(h *History) (at int64) {
+	for _, e := range h.ProcessEvents {
 		if slices.Contains([]EventKind{Killed, Terminated, Paused}, e.Kind) {
 			at = e.At
 		}
 	}
-	for _, c := range r.Cases {
+	for _, c := range h.Cases {
 		at = max(at, c.To)
 	}
 	return at
@@ -76,16 +76,16 @@ func (r *Run) lastBreak() (at int64) {
 
 // lastMailFault is when a fault of the mail server had ended and the last attempt had begun. It is 0 if something
 // else explains that no attempt follows, or if the record cannot show that no connection did.
-func (r *Run) lastMailFault() int64 {
-	noFault := r.FaultFree() || r.Witness == ""
-	refusesAddress := len(r.Excused) > 0 || r.Deferral != nil
-	explained := r.Silence != nil || r.Flood != nil || refusesAddress
-	unseen := len(r.Connections) == 0 || len(r.Attempts) == 0
+func lastMailFault(rec *Record, h *History) int64 {
+	noFault := rec.FaultFree() || rec.Witness == ""
+	refusesAddress := len(rec.Excused) > 0 || rec.Deferral != nil
+	explained := rec.Silence != nil || rec.Flood != nil || refusesAddress
+	unseen := len(rec.Connections) == 0 || len(h.Attempts) == 0
 	if noFault || explained || unseen {
 		return 0
 	}
-	at := max(r.Repaired, r.Attempts[len(r.Attempts)-1].From)
-	if last := r.Connections[len(r.Connections)-1]; len(last.Lines) > 0 {
+	at := max(rec.Repaired, h.Attempts[len(h.Attempts)-1].From)
+	if last := rec.Connections[len(rec.Connections)-1]; len(last.Lines) > 0 {
 		at = max(at, last.Lines[0].At)
 	}
 	return at
@@ -93,18 +93,18 @@ func (r *Run) lastMailFault() int64 {
 
 // stopCase returns the case after which the sending stopped. A step of the process that only takes the orders is
 // the last suspect: it is reached although nothing is sent any more.
-func (r *Run) stopCase(stopped []string) (Case, bool) {
-	if len(stopped) == 0 || len(r.Cases) == 0 || r.Schedule != nil {
+func stopCase(rec *Record, h *History, stopped []string) (Case, bool) {
+	if len(stopped) == 0 || len(h.Cases) == 0 || rec.Schedule != nil {
 		return Case{}, false
 	}
-	last := r.LastCaseBefore(stopped[0])
+	last := rec.LastCaseBefore(stopped[0])
 	alive := int64(0) // when the last order began for which anything was sent
-	for _, o := range r.Orders {
-		if len(r.AttemptsTo[o.Email]) > 0 {
+	for _, o := range rec.Orders {
+		if len(h.AttemptsTo[o.Email]) > 0 {
 			alive = o.From
 		}
 	}
-	for _, c := range slices.Backward(r.Cases) {
+	for _, c := range slices.Backward(h.Cases) {
 		suspect := c.From >= alive && c.From <= last.From
 		if suspect && (c.Sends || !c.InOrder()) {
 			return c, true

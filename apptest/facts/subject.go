@@ -154,14 +154,6 @@ func (m *Model) needsText(subject string) bool {
 	return seen != nil && !slices.Contains(seen, noText)
 }
 
-// Emptied reports whether a customer got a copy of an email without the text that it needs.
-func (r *Run) Emptied(e *Email) bool {
-	_, ordered := r.Promises[e.Recipient]
-	customer := ordered || r.GetsOwnEmails(e.Recipient)
-	empty := slices.ContainsFunc(e.Copies, func(a Attempt) bool { return r.Contents[a.ID].Shape == noText })
-	return customer && empty && r.needsText(e.Shape)
-}
-
 // ExampleOf returns the first subject of a kind that was seen without a fault.
 func (m *Model) ExampleOf(k Kind) string {
 	for _, r := range m.FaultFreeRuns {

@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -46,7 +45,7 @@ type View struct {
 	// Retries are those of the missing emails. Unqueued is true if one of these has none.
 	Retries      []Retry
 	Unqueued     bool
-	AwaitedUntil int64 // beyond within: for a circuit breaker that dead addresses have opened, or see [Run.endOfHang]
+	AwaitedUntil int64 // beyond within: for a circuit breaker that dead addresses have opened, or see [endOfHang]
 }
 
 // Doubt is what the sender of an email that has arrived may not know.
@@ -90,9 +89,6 @@ func (m *Model) pendingIn(r *Record) int {
 	return max(0, *r.Pending-m.scheduled)
 }
 
-// PendingJobs counts the emails that the application says it still has to send; -1 if pending has not run.
-func (r *Run) PendingJobs() int { return r.pendingIn(r.Record) }
-
 const (
 	// maxTouches limits the attempts to one recipient with which a fault goes on: a rule may never end.
 	maxTouches = 10
@@ -100,43 +96,16 @@ const (
 	LongestAttempt = 2 * time.Minute
 )
 
-// FaultEnded is when within begins: after the orders, the fault, and the last attempt that it touched.
-func (r *Run) FaultEnded() int64 {
-	progress, _, _ := r.DeadProgress()
-	ended := max(r.Ordered, r.Repaired, progress)
-	if r.Deferral != nil {
-		ended = max(ended, r.Deferral.Until)
-	}
-	if r.Ever(Killed, Terminated) {
-		ended = max(ended, r.Repaired+r.Again.Nanoseconds())
-	}
-	for _, attempts := range r.AttemptsTo {
-		touched := slices.DeleteFunc(slices.Clone(attempts), func(a Attempt) bool { return a.Fault == "" || !r.Matters(a) })
-		for _, a := range touched[:min(len(touched), maxTouches)] {
-			ended = max(ended, cmp.Or(a.To, min(r.Closed, a.From+LongestAttempt.Nanoseconds())))
-		}
-	}
-	return ended
-}
-
-// Matters is false for attempts that may go on for ever without harm to a customer.
-func (r *Run) Matters(a Attempt) bool {
-	_, customer := r.Promises[RecipientOf(a)]
-	unknown, alike := a.Recipient == "" || len(r.Usual) == 0, !r.IsStaff[RecipientOf(a)] && FitsAny(r.Kinds, Shape(a.Subject))
-	mayBeCustomer := customer || unknown || alike
-	return mayBeCustomer && !r.Refuses(a.Recipient)
-}
-
-// view is what the runner needs to know about a run.
-func (r *Run) view() View {
+// viewOf is what the runner needs to know about a run.
+func viewOf(r *Run) View {
 	v := View{Ended: r.FaultEnded(), Missing: r.Outstanding()+len(r.HalfDone())+len(r.MissedReminders()) > 0, Pending: r.PendingJobs(), Silence: r.Silence != nil}
 	v.Ahead, v.AheadAtEnd = r.ClockAhead(r.Closed), r.ClockAhead(v.Ended)
 	v.Follows = r.ClockMayFollow()
-	r.addRetries(&v)
-	if at, _, circles := r.DeadProgress(); v.Missing && at > 0 && !circles {
+	addRetries(r, &v)
+	if at, _, circles := DeadProgress(r); v.Missing && at > 0 && !circles {
 		v.Active, v.AwaitedUntil = at, at+(65*time.Second).Nanoseconds()
 	}
-	if end := r.endOfHang(); v.Missing && end > 0 {
+	if end := endOfHang(r); v.Missing && end > 0 {
 		v.AwaitedUntil = end + r.Within.Nanoseconds()
 	}
 	v.Starting = !slices.ContainsFunc(r.Rows, func(a Attempt) bool { return !r.Happened(a.From, r.Closed, Killed, Terminated) })
@@ -144,7 +113,7 @@ func (r *Run) view() View {
 		v.Pending = min(v.Pending, 0)
 	}
 	for _, a := range r.Rows {
-		if r.Matters(a) && !r.endlesslyDeferred(a) {
+		if r.Matters(a) && !endlesslyDeferred(r.Record, r.History, a) {
 			v.Active = max(v.Active, a.From, a.To)
 		}
 		inProgress := a.To == 0 && Since(r.Closed, a.From) < LongestAttempt && r.Silence == nil
@@ -152,7 +121,7 @@ func (r *Run) view() View {
 	}
 	for _, d := range r.Arrived() {
 		v.Progress = max(v.Progress, d.Copies[0].From)
-		v.Doubt = max(v.Doubt, r.doubt(d))
+		v.Doubt = max(v.Doubt, doubtAbout(r, d))
 	}
 	if len(r.Usual) == 0 && len(r.Deliveries) == 0 { // nothing is known yet: each new email is progress
 		for _, emails := range r.Emails {
@@ -162,8 +131,8 @@ func (r *Run) view() View {
 	return v
 }
 
-// doubt says whether the sender of an email that has arrived may send it again.
-func (r *Run) doubt(d Delivery) Doubt {
+// doubtAbout says whether the sender of an email that has arrived may send it again.
+func doubtAbout(r *Run, d Delivery) Doubt {
 	known := slices.DeleteFunc(r.AttemptsOf(d), func(a Attempt) bool { return !a.Stored && !a.Deduplicated })
 	switch last := known[len(known)-1]; {
 	case !r.GotReply(last) && !d.Optional:
@@ -182,7 +151,7 @@ func (r *Record) WentOn(a Attempt) bool {
 }
 
 // View is the state of a run with a fault.
-func (m *Model) View(r *Record) View { return m.Read(r).view() }
+func (m *Model) View(r *Record) View { return viewOf(m.Read(r)) }
 
 // LearningView is that of a run without a fault. There, only order and expect promise something. Besides, a run
 // must have what the one before had.
@@ -226,7 +195,7 @@ func (m *Model) Due(address string) int { return len(Filter(m.promisesTo(address
 func (m *Model) Staff() []string { return slices.Sorted(maps.Keys(m.IsStaff)) }
 
 // addRetries tells the runner about those of the missing emails.
-func (r *Run) addRetries(v *View) {
+func addRetries(r *Run, v *View) {
 	queues := QueuesOf(r)
 	for _, d := range r.Missing() {
 		retry, queued := queues.RetryOf(d, r.AttemptsOf(d))

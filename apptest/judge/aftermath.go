@@ -20,11 +20,11 @@ var explainedByRetries = []defect{notRetried, jobLost, lostInOutage, lostUnexpla
 // addAftermath shows what the application did after it lost an email. A statement with the email's address that
 // fails permanently becomes its cause. The verdict stays as it is.
 func addAftermath(r *facts.Run, f *finding) {
-	w := r.WindowOfLoss(f.mail.Recipient, f.attempts)
+	w := facts.WindowOfLoss(r, f.mail.Recipient, f.attempts)
 	if f.id == sendingStops {
-		w = r.WindowOfStop(f.mail.Recipient)
+		w = facts.WindowOfStop(r, f.mail.Recipient)
 	}
-	next := r.AftermathOf(w, f.attempts)
+	next := facts.AftermathOf(r, w, f.attempts)
 	f.mail.Next = slices.Concat(describeWrites(r, *f, w), describeAftermath(r, f.mail.Recipient, next), describeConduct(r, *f, w), describeLog(r, w))
 	if next.Blocking != nil && slices.Contains(explainedByRetries, f.id) {
 		// It has no place, because every fault that causes a retry shows the same defect.
@@ -66,7 +66,7 @@ func describeWrites(r *facts.Run, f finding, window facts.Window) (lines []strin
 	if a, ok := facts.Find(r.Attempts, func(a facts.Attempt) bool { return a.From < o.To && a.To > o.From && facts.RecipientOf(a) != o.Email }); ok {
 		lines = append(lines, "while it was ordered, the email to "+a.Recipient+" was being sent")
 	}
-	near := facts.Filter(r.WritesNear(o.Email), func(w facts.Write) bool { return w.From < window.Until })
+	near := facts.Filter(facts.WritesNear(r, o.Email), func(w facts.Write) bool { return w.From < window.Until })
 	for _, w := range near[:min(len(near), maxWrites)] {
 		text := fmt.Sprintf("%.2f s after the order began, %s changed %s", w.After.Seconds(), w.Name, plural.Count(int(w.Rows), "row"))
 		if facts.Names(w.Statement, o.Email) {
@@ -91,12 +91,12 @@ func lostAt(r *facts.Run, f finding) (at int64, when string) {
 		}
 		return at, "after the stop"
 	}
-	return r.LostAt(f.mail.Recipient, f.attempts), either(len(f.attempts) > 0, "after the last attempt", "while this email waited")
+	return facts.LostAt(r.Record, f.mail.Recipient, f.attempts), either(len(f.attempts) > 0, "after the last attempt", "while this email waited")
 }
 
 // describeConduct says whether each sender went on, and the process after whose step the sending stopped.
 func describeConduct(r *facts.Run, f finding, w facts.Window) []string {
-	processes := r.SendingProcesses()
+	processes := facts.SendingProcesses(r.Model, r.Record)
 	if stop := facts.StopOf(r); stop.HasCase && f.id == sendingStops && stop.Case.Process() != facts.OrderCommand {
 		processes = union(processes, stop.Case.Taker())
 	}
@@ -173,7 +173,7 @@ func describeLog(r *facts.Run, w facts.Window) []string {
 
 // quoteLog calls a line new only under a fault: a run without one is compared with no other.
 func quoteLog(r *facts.Run, w facts.Window) []string {
-	q := r.QuoteIn(w)
+	q := facts.QuoteIn(r, w)
 	if q == nil {
 		return nil
 	}

@@ -244,8 +244,8 @@ func TestWhatFollowedALossEndsAtTheNextFault(t *testing.T) {
 func TestTheRejectionAfterALongOutageIsTheNextFault(t *testing.T) {
 	l, r := tell(1, Settings{}, probed(nil, func(*story) {}))
 	run := facts.ModelOf(l).Read((*facts.Record)(&r))
-	rejection, _ := run.ProbeRejection()
+	rejection, _ := facts.ProbeRejection(run.Record, run.History)
 	inOutage := facts.Attempt{From: run.Cases[0].To}
-	require.Equal(t, rejection.From, run.WindowOfLoss(customer(2), []facts.Attempt{inOutage}).Until)
-	require.False(t, run.WindowOfLoss(customer(3), []facts.Attempt{rejection}).Ends())
+	require.Equal(t, rejection.From, facts.WindowOfLoss(run, customer(2), []facts.Attempt{inOutage}).Until)
+	require.False(t, facts.WindowOfLoss(run, customer(3), []facts.Attempt{rejection}).Ends())
 }

@@ -22,18 +22,18 @@ type cancelledAttempt struct {
 var cancelExemptions = exemptions[cancelledAttempt]{
 	{"cancel-not-acknowledged", func(_ *facts.Run, a cancelledAttempt) bool { return !facts.Acknowledged(a.cancel) }},
 	{"within-grace", func(r *facts.Run, a cancelledAttempt) bool {
-		return r.HealthyTime(r.GraceBegan(a.cancel), a.From) <= r.Grace
+		return r.HealthyTime(graceBegan(r.Record, r.History, a.cancel), a.From) <= r.Grace
 	}},
 	{"no-body-sent", func(_ *facts.Run, a cancelledAttempt) bool { return a.DotAt == 0 }},
 	{"reminder-after-cancel", func(r *facts.Run, a cancelledAttempt) bool {
-		return r.IsReminder(a.Attempt) && !r.RemindsOfOrder(a.Attempt)
+		return r.IsReminder(a.Attempt) && !facts.RemindsOfOrder(r.Model, r.Record, a.Attempt)
 	}},
-	{"still-listed", func(r *facts.Run, a cancelledAttempt) bool { return r.StillWanted(a.Attempt) }},
+	{"still-listed", func(r *facts.Run, a cancelledAttempt) bool { return facts.StillWanted(r.Model, r.Record, a.Attempt) }},
 	{"cancel-notice", func(r *facts.Run, a cancelledAttempt) bool {
-		return !r.IsReminder(a.Attempt) && r.PurposeOf(a.Attempt, a.cancel) == facts.ForNotice
+		return !r.IsReminder(a.Attempt) && facts.PurposeOf(r, a.Attempt, a.cancel) == facts.ForNotice
 	}},
 	{cancelNoticeOrNot, func(r *facts.Run, a cancelledAttempt) bool {
-		return !r.IsReminder(a.Attempt) && r.PurposeOf(a.Attempt, a.cancel) == facts.ForEither
+		return !r.IsReminder(a.Attempt) && facts.PurposeOf(r, a.Attempt, a.cancel) == facts.ForEither
 	}},
 }
 
@@ -68,7 +68,7 @@ func checkCancelled(r *facts.Run) (all []finding) {
 				continue
 			}
 			attempts := slices.DeleteFunc(slices.Clone(r.AttemptsTo[c.Email]), func(b facts.Attempt) bool {
-				return b.DotAt != 0 && (b.Subject != a.Subject || r.PurposeOf(b, c) == facts.ForNotice)
+				return b.DotAt != 0 && (b.Subject != a.Subject || facts.PurposeOf(r, b, c) == facts.ForNotice)
 			})
 			all = append(all, newFinding(r, unwanted, late, result.MailUnexpected, c.Email, strings.TrimSpace(a.Subject), attempts))
 		}
@@ -86,11 +86,13 @@ func cancelNotes(r *facts.Run) (notes []string) {
 		acknowledged++
 		own := r.AttemptsTo[c.Email]
 		if len(attemptsWith(r, c, "")) == 0 && slices.ContainsFunc(own, func(a facts.Attempt) bool {
-			return a.StoredAt > c.To && !r.IsReminder(a) && r.PurposeOf(a, c) == facts.ForOrder
+			return a.StoredAt > c.To && !r.IsReminder(a) && facts.PurposeOf(r, a, c) == facts.ForOrder
 		}) {
 			inTime++
 		}
-		if a, ok := facts.Find(own, func(a facts.Attempt) bool { return a.Stored && r.IsReminder(a) && !r.RemindsOfOrder(a) }); ok {
+		if a, ok := facts.Find(own, func(a facts.Attempt) bool {
+			return a.Stored && r.IsReminder(a) && !facts.RemindsOfOrder(r.Model, r.Record, a)
+		}); ok {
 			reminded++
 			example = a.Subject
 		}
@@ -117,7 +119,7 @@ func (j *judgement) cancelFailed() (string, bool) {
 
 func (j *judgement) cancelRefused() (string, bool) {
 	_, failed := j.cancelFailed()
-	unexplained := func(c record.Cancel) bool { return c.Broken || c.Step == "" && !j.UnderWay(c) }
+	unexplained := func(c record.Cancel) bool { return c.Broken || c.Step == "" && !underWay(j.History, c) }
 	return "the application refuses a cancellation while the email is being sent, or after it: cancel failed (see cancel.log)",
 		failed && !slices.ContainsFunc(j.Cancels, unexplained)
 }
@@ -133,4 +135,20 @@ func (j *judgement) cancelUnclear() (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// underWay reports whether an email of the customer had arrived, or was being sent, when the cancellation was answered.
+func underWay(h *facts.History, c record.Cancel) bool {
+	overlaps := func(a facts.Attempt) bool { return a.Stored || a.To == 0 || a.To > c.From }
+	return slices.ContainsFunc(h.AttemptsTo[c.Email], func(a facts.Attempt) bool { return a.From < c.To && overlaps(a) })
+}
+
+// graceBegan is when a cancellation was acknowledged. If the sender was kept down then, it is that sender's first
+// attempt during the fault: nothing else shows how long it took to start.
+func graceBegan(rec *facts.Record, h *facts.History, c record.Cancel) int64 {
+	if !h.Happened(0, c.From, facts.KeptDown) {
+		return c.To
+	}
+	first, _ := facts.Find(h.Attempts, func(a facts.Attempt) bool { return c.To < a.From && a.From < rec.Repaired })
+	return max(c.To, first.From)
 }

@@ -92,7 +92,9 @@ func checkUnexpected(r *facts.Run) []finding {
 	})
 }
 
-var changeExemptions = exemptions[facts.Delivery]{{"subject-only-extended", (*facts.Run).OnlyExtended}}
+var changeExemptions = exemptions[facts.Delivery]{
+	{"subject-only-extended", func(r *facts.Run, d facts.Delivery) bool { return facts.OnlyExtended(r.Model, d) }},
+}
 
 // checkChanged finds the emails that arrived with a subject which matches nothing, in place of a promised one.
 func checkChanged(r *facts.Run) []finding {
@@ -150,7 +152,7 @@ func checkOrders(r *facts.Run) []finding {
 
 func whyUnexpected(r *facts.Run, e *facts.Email) cause {
 	switch {
-	case r.MeantFor(e) != "":
+	case facts.MeantFor(r, e) != "":
 		return because(wrongRecipient, e.Why)
 	case !r.OrderFailed(e.Recipient) || r.Cancelled[e.Recipient] || len(r.Promises[e.Recipient]) > 0:
 		return because(unlisted, e.Why)

@@ -22,7 +22,7 @@ func withReminders(r *facts.Run) *facts.Run {
 // checkContent looks into each email that arrived. An email has one finding at most.
 func checkContent(r *facts.Run) (all []finding) {
 	r = withReminders(r)
-	messages := r.Messages()
+	messages := facts.Messages(r)
 	contents := facts.ContentsOf(facts.Filter(messages, func(s *facts.Message) bool { return r.HasOwnEmails(s.Recipient) }))
 	held, retries, piled := content.HoldersOf(contents, content.Anywhere), retriesOf(r, messages), content.PiledFiles(contents)
 	tokens, reported := content.TokenHolders(facts.ContentsOf(messages)), map[*facts.Email]bool{}

@@ -134,7 +134,7 @@ func repeatedReminders(r *facts.Run) []finding {
 		f := newFinding(r, avoidable, because(repeatedReminder, fmt.Sprintf("%d copies came together; %s", b.copies, why)),
 			result.MailAvoidable, b.Recipient, b.Subject, b.rows)
 		f.n = b.copies - b.orders
-		f.mail.Next = quoteLog(r, r.WindowOfCopies(b.rows[0], b.rows[len(b.rows)-1]))
+		f.mail.Next = quoteLog(r, facts.WindowOfCopies(r, b.rows[0], b.rows[len(b.rows)-1]))
 		return f
 	})
 }

@@ -55,7 +55,7 @@ func mayRepeat(r *facts.Run, s, failed *facts.Message) bool {
 	sameKind := s.Of.Shape == facts.Shape(failed.Attempt.Subject) || s.Template != nil && s.Template == failed.Template
 	switch {
 	case !r.HasOwnEmails(s.Recipient):
-		return s.Attempt.Subject == failed.Attempt.Subject && r.KnownBySubject(s.Of) && r.SentOnce(s.Of)
+		return s.Attempt.Subject == failed.Attempt.Subject && r.KnownBySubject(s.Of) && facts.SentOnce(r, s.Of)
 	case failed.Of != nil: // it was stored, so the next promise is that of another email
 		samePromise := !promised || hasAttempt(d.Copies, failed.Attempt)
 		return sameKind && samePromise && !r.IsReminder(s.Attempt)

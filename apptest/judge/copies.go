@@ -16,7 +16,7 @@ func checkCopies(r *facts.Run) (all []finding) {
 	for _, d := range r.Arrived() {
 		all = append(all, copiesOf(r, d)...)
 	}
-	for _, e := range facts.Filter(r.Unpromised(), func(e *facts.Email) bool { return len(e.Copies) > 1 }) {
+	for _, e := range facts.Filter(facts.Unpromised(r), func(e *facts.Email) bool { return len(e.Copies) > 1 }) {
 		if name := copyExemptions.find(r, e); name != "" {
 			all = append(all, finding{exemption: name})
 		} else {
@@ -38,7 +38,7 @@ var copyExemptions = exemptions[*facts.Email]{
 		})
 	}},
 	{"sent-by-clock", func(r *facts.Run, e *facts.Email) bool { return facts.FitsAny(r.Later, e.Shape) }},
-	{"may-have-several-causes", func(r *facts.Run, e *facts.Email) bool { return !r.SentOnce(e) }},
+	{"may-have-several-causes", func(r *facts.Run, e *facts.Email) bool { return !facts.SentOnce(r, e) }},
 	{"customer-ordered-again", func(r *facts.Run, e *facts.Email) bool {
 		return slices.ContainsFunc(r.Repeats, func(p record.Repeat) bool { return p.From < e.Copies[1].To })
 	}},
@@ -64,7 +64,7 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 			class = avoidable
 			what = result.MailAvoidable
 			c = whyAgain(r, d.Copies[:i], b)
-		} else if r.QueuedTwice(d.Copies[:i], b) {
+		} else if facts.QueuedTwice(r, d.Copies[:i], b) {
 			class = queuedTwice
 			what = result.MailAvoidable
 			c = inCase(r, facts.RecipientOf(a), because(enqueuedTwice, "it was sent again, although neither the reply, nor the sender, nor the record of the send was lost"))
@@ -73,7 +73,7 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 		if who := whoRepeated(a, b); class == avoidable && who != "" {
 			c.detail += "; " + who
 		}
-		byClock := what == result.MailAvoidable && r.StepMayHaveRepeated(d, a, b)
+		byClock := what == result.MailAvoidable && facts.StepMayHaveRepeated(r.Model, r.Record, d, a, b)
 		if byClock {
 			c = because(repeated, "it was sent again after a step of the fake clock").as(duplicatedByClock).formerly(c.id)
 		}
@@ -82,7 +82,7 @@ func copiesOf(r *facts.Run, d facts.Delivery) (all []finding) {
 		} else {
 			f := findingIn(r, d, class, c, what)
 			f.byClock = byClock
-			f.mail.Next = quoteLog(r, r.WindowOfCopies(a, b))
+			f.mail.Next = quoteLog(r, facts.WindowOfCopies(r, a, b))
 			all = append(all, f)
 		}
 	}

@@ -52,7 +52,7 @@ func (j *judgement) toleratedCopies() (all []toleratedCopy) {
 		for i := 1; i < len(copies); i++ {
 			first := copies[i-1]
 			second := copies[i]
-			if j.Unavoidable(first, second) && !j.QueuedTwice(copies[:i], second) && !j.Senders.ReplyOrSenderLost(first, second) {
+			if j.Unavoidable(first, second) && !facts.QueuedTwice(j.Run, copies[:i], second) && !j.Senders.ReplyOrSenderLost(first, second) {
 				all = append(all, j.describeTolerated(first, second))
 			}
 		}

@@ -19,7 +19,7 @@ var hangExemptions = exemptions[facts.Hang]{
 // checkHangs finds the orders that mailproof had to kill, long after their last reason to wait. One whose connection
 // was seen to end fails the run. The others wait behind it, or leave the run undecided.
 func checkHangs(r *facts.Run) []finding {
-	hangs := facts.Filter(r.Hangs(), func(h facts.Hang) bool { return h.Hung })
+	hangs := facts.Filter(facts.Hangs(r), func(h facts.Hang) bool { return h.Hung })
 	ownEnded := func(h facts.Hang) bool {
 		p, met := r.CaseOf(h.Email)
 		stepFailed := met && p.Fails() && p.InOrder()

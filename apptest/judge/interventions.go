@@ -32,7 +32,7 @@ func (j *judgement) interventions() []string {
 	if len(slow) > 0 {
 		notes = append(notes, Some(slow)+" "+string(facts.KilledAfterTerm)+".")
 	}
-	secondTry := facts.Filter(r.Uses(), func(u facts.Use) bool {
+	secondTry := facts.Filter(facts.Uses(r), func(u facts.Use) bool {
 		return len(u.Opens) > 0 && !u.Failed() && len(u.Tries(u.Last().Row)) > 1
 	})
 	if len(secondTry) > 0 {

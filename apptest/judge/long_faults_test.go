@@ -138,7 +138,7 @@ func TestOnlyARunThatRetriesIsAControl(t *testing.T) {
 				s.confirm(3)
 			}
 		}))
-		require.Equal(t, retries, facts.ModelOf(l).Read((*facts.Record)(&r)).RetryControl() != nil)
+		require.Equal(t, retries, facts.RetryControl(facts.ModelOf(l).Read((*facts.Record)(&r))) != nil)
 	}
 }
 

@@ -20,7 +20,7 @@ var missingExemptions = exemptions[facts.Delivery]{
 		return r.Silence != nil && len(r.Missing()) <= r.Silence.Emails
 	}},
 	{"behind-slow-dead-addresses", func(r *facts.Run, d facts.Delivery) bool {
-		_, slow, _ := r.DeadProgress()
+		_, slow, _ := facts.DeadProgress(r)
 		return slow && r.BehindDead(d.Promise.Recipient)
 	}},
 	// The mail server never stopped deferring it, or only after so long that its sender may have given up.
@@ -30,7 +30,7 @@ var missingExemptions = exemptions[facts.Delivery]{
 	// Whose email that was is a guess, and it fails the run as a wrong recipient.
 	{"may-be-in-shared-email", func(r *facts.Run, d facts.Delivery) bool {
 		return slices.ContainsFunc(r.Unexpected, func(e *facts.Email) bool {
-			return e.Recipient == d.Promise.Recipient && slices.Contains(e.With, r.MeantFor(e))
+			return e.Recipient == d.Promise.Recipient && slices.Contains(e.With, facts.MeantFor(r, e))
 		})
 	}},
 	// A run whose fault was not injected ends early. Only what it has awaited for all of within counts.
@@ -69,13 +69,13 @@ func checkMissing(r *facts.Run) []finding {
 			f.handedOver = true
 			f.mail.Detail += "; handed-over lists it, but its outcome was known, and its address was not rejected for good"
 		case f.symptom == missingBehindDeferral:
-			mayPause := !r.CirclesAtDeferral() && (!r.NoTimers || !r.ClockMoved())
+			mayPause := !facts.CirclesAtDeferral(r) && (!r.NoTimers || !r.ClockMoved())
 			f.mayCome, f.waits = mayPause, mayPause
 		case f.id == retriesStop:
 			f.mayCome = !outwaitedControl(r, d)
 		case f.id == badAddressBlocks && r.BehindDead(d.Promise.Recipient):
 			f.mail.Detail = fmt.Sprintf("it was not sent after %d dead addresses in a row", r.Dead.Count)
-			if _, _, circles := r.DeadProgress(); !circles && (!r.NoTimers || !r.ClockMoved()) {
+			if _, _, circles := facts.DeadProgress(r); !circles && (!r.NoTimers || !r.ClockMoved()) {
 				f.mayCome, f.waits = true, true // a circuit breaker may pause the sender
 			}
 		case queued && !f.id.final() && !neverQueued:
@@ -84,7 +84,7 @@ func checkMissing(r *facts.Run) []finding {
 		case r.Silence != nil:
 			f.mayCome = r.Silence.Lasted < r.Silence.Allowed
 		case jobs <= 0, len(r.Excused) > 0, f.id.final(), neverQueued:
-		case f.interrupted, f.id == sendingStops && r.BrokeApplication():
+		case f.interrupted, f.id == sendingStops && facts.BrokeApplication(r.History):
 			// A job that has not moved is not late. Unless the clock was moved, a lease may still bring it back in time.
 			jobs--
 			f.mayCome = !r.WithinWritten && !r.ClockMoved()
@@ -119,7 +119,7 @@ func whyMissing(r *facts.Run, d facts.Delivery, stopped []string) cause {
 
 func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 	attempts, customer := r.AttemptsOf(d), d.Promise.Recipient
-	if r.IsRetryProbe(customer) {
+	if facts.IsRetryProbe(r.Record, r.History, customer) {
 		return whyProbeMissing(r)
 	}
 	if c, explains := whyMissingAfterRepeat(r, customer, attempts, stopped); explains {
@@ -131,13 +131,13 @@ func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 		return because(noTimeout, "it had not arrived while the silent connection was still open")
 	case len(attempts) > 0 && facts.Permanent(attempts[len(attempts)-1]) && len(r.Excused) == 0:
 		return whyRefused(attempts[len(attempts)-1])
-	case len(attempts) == 0 && r.FaultFree() && r.AllQueued():
+	case len(attempts) == 0 && r.FaultFree() && allQueued(r):
 		return because(neverSent, "pending counts it, and no attempt was seen").formerly(lostWithoutFault)
 	case beforeAnyFault(r, customer):
 		return because(lostWithoutFault, "no fault had been injected")
-	case r.Forgotten(customer):
+	case facts.Forgotten(r.Record, r.History, customer):
 		return inCase(r, customer, because(orderForgotten, succeededUnlisted))
-	case slices.Contains(stopped, customer) && r.BrokeApplication():
+	case slices.Contains(stopped, customer) && facts.BrokeApplication(r.History):
 		return whyStopped(r, noLaterAttempt)
 	case len(r.Chains()) > 0:
 		return whyMissingInChain(r, customer)
@@ -151,7 +151,7 @@ func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 		return whyMissingAfterEnd(r, attempts)
 	case r.LackedReset(attempts):
 		return because(noReset, "MAIL got 503, because the transaction of an earlier email was still open").after(r.Abandoned(503)[:1])
-	case r.BehindDeferral(customer):
+	case behindDeferral(r.Record, r.History, customer):
 		return because(badAddressBlocks, "it was not sent while another address got 450").as(missingBehindDeferral).after(r.AttemptsTo[r.Deferral.Recipient])
 	case r.Fault == facts.AccountRejected && len(attempts) == 0:
 		return because(notRetried, "the account was rejected for some seconds, and no attempt named this recipient").as(missingAfterAccount)
@@ -161,7 +161,7 @@ func whyMissingAlone(r *facts.Run, d facts.Delivery, stopped []string) cause {
 		return whyMissingAfter(r, attempts)
 	case r.Unconnected > 0 || slices.ContainsFunc(r.AttemptsTo[""], func(a facts.Attempt) bool { return a.Fault != "" }):
 		return whyMissingUnnamed(r)
-	case r.SilenceEnded():
+	case silenceEnded(r.Record):
 		return because(notRetried, "a connection got no response, and no attempt for this email followed").as(missingAfterConnection)
 	}
 	return because(lostUnexplained, "no attempt for it reached the mail server")
@@ -204,7 +204,7 @@ func whyStopped(r *facts.Run, detail string) cause {
 // were not retried.
 func whyMissingUnnamed(r *facts.Run) cause {
 	c := because(notRetried, "attempts were refused before they named a recipient, and none named this one").as(missingAfterConnection)
-	if r.Unconnected+len(r.UnnamedAfter(0)) > len(r.Missing()) {
+	if r.Unconnected+len(facts.UnnamedAfter(r.History, 0)) > len(r.Missing()) {
 		c.id = lostUnexplained
 		return c.formerly(notRetried)
 	}
@@ -252,7 +252,7 @@ func whyMissingAfter(r *facts.Run, attempts []facts.Attempt) cause {
 	then := "no later attempt was seen"
 	if len(attempts) > 1 {
 		then = fmt.Sprintf("that was the last of %d attempts within %s", len(attempts), About(max(time.Second, r.Elapsed(attempts[0].From, last.From))))
-	} else if len(r.UnnamedAfter(last.From)) > 0 {
+	} else if len(facts.UnnamedAfter(r.History, last.From)) > 0 {
 		then = "no later attempt named this recipient"
 	}
 	rejected := func(how string) string { return fmt.Sprintf("rejected with %d%s; %s", last.Code, how, then) }
@@ -310,4 +310,20 @@ func whyMissingAfterRepeat(r *facts.Run, customer string, attempts []facts.Attem
 		return whyStopped(r, noLaterAttempt), true
 	}
 	return inCase(r, customer, because(retryIgnored, "the order failed and its retry succeeded, but no attempt followed")), true
+}
+
+// allQueued reports whether pending counts exactly the missing emails.
+func allQueued(r *facts.Run) bool {
+	return r.Pending != nil && *r.Pending == len(r.Missing())
+}
+
+// behindDeferral reports whether a customer got no attempt while another address was deferred.
+func behindDeferral(rec *facts.Record, h *facts.History, customer string) bool {
+	isDeferring := rec.Deferral != nil && rec.Deferral.Until == 0
+	return isDeferring && !rec.Defers(customer) && len(h.AttemptsTo[customer]) == 0
+}
+
+// silenceEnded reports whether the fault was a silent connection that is closed, so that no email still waits on it.
+func silenceEnded(rec *facts.Record) bool {
+	return rec.Fault == "silent-connection" && rec.Silence == nil
 }

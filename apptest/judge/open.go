@@ -49,14 +49,14 @@ var openExemptions = exemptions[failure]{
 }
 
 func failures(r *facts.Run) (all []failure) {
-	uses := r.Uses()
+	uses := facts.Uses(r)
 	known := slices.Concat(r.Opened.Lifetimes, r.Survived(uses), r.Lifetimes)
 	for _, u := range uses {
 		if u.Failed() && r.IsUsable(u.Name()) {
-			f := failure{Use: u, Ages: r.AgesOf(u), lifetime: r.LifetimeOf(u.Name(), known)}
+			f := failure{Use: u, Ages: facts.AgesOf(r, u), lifetime: r.LifetimeOf(u.Name(), known)}
 			f.renewed = f.Stepped && slices.ContainsFunc(uses, func(other facts.Use) bool {
 				works := len(other.Opens) > 0 && !other.Failed()
-				return works && r.OneKind(u.Name(), other.Name()) && r.AgesOf(other).MinAge >= f.lifetime.Fails
+				return works && r.OneKind(u.Name(), other.Name()) && facts.AgesOf(r, other).MinAge >= f.lifetime.Fails
 			})
 			f.why = openExemptions.find(r, f)
 			all = append(all, f)
@@ -169,7 +169,7 @@ func Unopenable(l Learned) error {
 	for _, rec := range facts.RecordsOf(l.Runs) {
 		r := m.Read(rec.Unswept())
 		blamed := sum(checkOpens(r), of(unusable)) > 0
-		failed := facts.Filter(r.Uses(), func(u facts.Use) bool {
+		failed := facts.Filter(facts.Uses(r), func(u facts.Use) bool {
 			explained := m.Opened.Usable != nil && (blamed || !m.IsUsable(u.Name()))
 			return u.Hung() || u.Failed() && !explained
 		})
@@ -181,7 +181,7 @@ func Unopenable(l Learned) error {
   %s
 Either the command is wrong, or these emails do not work for so long. See %s/open.log.
 If the link has a public host name, use its path: "http://127.0.0.1:$PORT/${LINK#*://*/}". For another link or code, read $MAIL_FILE`,
-			Emails(len(failed)), u.Name(), u.Promise.Recipient, About(r.AgesOf(u).Waited), lastTry(u), r.Fault)
+			Emails(len(failed)), u.Name(), u.Promise.Recipient, About(facts.AgesOf(r, u).Waited), lastTry(u), r.Fault)
 	}
 	return nil
 }

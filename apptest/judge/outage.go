@@ -16,7 +16,7 @@ func checkOutage(r *facts.Run) []finding {
 	if r.Outage == 0 || r.LongOutage == nil {
 		return nil
 	}
-	return append(lostInLongOutage(r), facts.Filter(checkCopies(r), func(finding) bool { return r.FeltOutage() })...)
+	return append(lostInLongOutage(r), facts.Filter(checkCopies(r), func(finding) bool { return feltOutage(r.Record) })...)
 }
 
 // GaveUpInOutage reports whether a long outage has lost an email that can no longer come.
@@ -31,7 +31,7 @@ func lostInLongOutage(r *facts.Run) []finding {
 	}
 	retriesEnded := facts.Since(r.Closed, o.Last) > 10*o.MaxDelay && (o.Attempts > len(all) || r.PendingJobs() == 0)
 	endedUnderClock := r.ClockMoved() && retriesEnded
-	gaveUp := r.FeltOutage() || o.GaveUpBefore || endedUnderClock
+	gaveUp := feltOutage(r.Record) || o.GaveUpBefore || endedUnderClock
 	for i := range all {
 		f := &all[i]
 		f.cause = because(givesUp, "it was due during the outage")
@@ -49,7 +49,7 @@ func (j *judgement) outageResult() (text string, unclear bool) {
 		return "", false
 	}
 	lost, attempts := lostInLongOutage(j.Run), describeRounds(o, j.Elapsed(o.First, o.Last))
-	if !j.FeltOutage() && o.Attempts > 1 {
+	if !feltOutage(j.Record) && o.Attempts > 1 {
 		attempts += " on the fake clock, and " + About(facts.Since(o.Last, o.First)) + " of real time"
 	}
 	gaveUp := "gives up after " + attempts + either(len(j.Missing()) > 1, ", counted for all emails together", "")
@@ -59,7 +59,7 @@ func (j *judgement) outageResult() (text string, unclear bool) {
 			Emails(len(lost)), either(j.Outage == 0, " To make that a failure, set outage in mailproof.yaml.", "")), false
 	case len(lost) > 0:
 		return fmt.Sprintf("%s had not arrived, but may wait on a timer that ignores the fake clock: %s", Emails(len(lost)), attempts), true
-	case !j.FeltOutage():
+	case !feltOutage(j.Record):
 		return "the emails arrived, but nothing shows that the retries follow the fake clock: " + attempts, true
 	}
 	return fmt.Sprintf("The application survives an outage of %s, with %s for all waiting emails together. A higher limit of attempts would not show.", About(o.Length), attempts), false
@@ -76,4 +76,9 @@ func describeRounds(o *record.Outage, lasted time.Duration) string {
 		text += fmt.Sprintf(" (%d connections or requests)", o.Attempts)
 	}
 	return text
+}
+
+// feltOutage reports whether its time on the fake clock has passed for the application's retries too.
+func feltOutage(rec *facts.Record) bool {
+	return rec.ClockMoved() && (rec.NoTimers || rec.LongOutage.FollowsClock)
 }

@@ -180,7 +180,7 @@ func (j *judgement) compareRetries(f finding) string {
 		return ""
 	}
 	own := f.attempts[0]
-	if !j.RejectedForNow(own) || len(j.UnnamedAfter(own.From)) > 0 { // such an attempt may be its retry
+	if !j.RejectedForNow(own) || len(facts.UnnamedAfter(j.History, own.From)) > 0 { // such an attempt may be its retry
 		return ""
 	}
 	var retried []string

@@ -271,7 +271,7 @@ func (j *judgement) notes(f result.Fault) (notes []string) {
 	note(f.OrdersFailed > r.RecoveredOrders() && !r.FaultFree(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
 		f.OrdersFailed-r.RecoveredOrders(), len(r.Orders), theirs)
 	if d := r.Dead; d != nil {
-		_, slow, _ := r.DeadProgress()
+		_, slow, _ := facts.DeadProgress(r)
 		untried := cmp.Or(d.Untried, either(slow && missing > 0, "the application was still working through them", ""))
 		note(untried == "", "%d dead addresses in a row were tried, and then a good one.", d.Count)
 		note(untried != "", "Not tested: many dead addresses in a row (%s).", untried)

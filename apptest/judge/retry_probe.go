@@ -10,13 +10,13 @@ import (
 // probeExemptions keep the probe to its one question. What a rejection does without an outage is for rejected-once.
 var probeExemptions = exemptions[finding]{
 	{"probe-shows-only-loss", func(_ *facts.Run, f finding) bool { return f.class != absent }},
-	{"probe-without-control", func(r *facts.Run, _ finding) bool { return !r.ProbeHasControl() }},
+	{"probe-without-control", func(r *facts.Run, _ finding) bool { return !facts.ProbeHasControl(r.Record, r.History) }},
 }
 
 // withRetryProbe applies [probeExemptions] to the findings about the customer of the probe.
 func withRetryProbe(r *facts.Run, all []finding) []finding {
 	return facts.Map(all, func(f finding) finding {
-		if f.mail == nil || !r.IsRetryProbe(f.mail.Recipient) {
+		if f.mail == nil || !facts.IsRetryProbe(r.Record, r.History, f.mail.Recipient) {
 			return f
 		}
 		if name := probeExemptions.find(r, f); name != "" {
@@ -27,7 +27,7 @@ func withRetryProbe(r *facts.Run, all []finding) []finding {
 }
 
 func whyProbeMissing(r *facts.Run) cause {
-	rejection, _ := r.ProbeRejection()
+	rejection, _ := facts.ProbeRejection(r.Record, r.History)
 	detail := fmt.Sprintf("rejected once with %d when sending had resumed; in rejected-once, each such email arrived", rejection.Code)
 	return because(retriesStop, detail).in(r.LastCaseBefore(r.RetryProbe.Customer).Label)
 }
@@ -45,7 +45,7 @@ func outwaitedControl(r *facts.Run, d facts.Delivery) bool {
 			return false
 		}
 	}
-	rejection, _ := r.ProbeRejection()
+	rejection, _ := facts.ProbeRejection(r.Record, r.History)
 	return facts.Since(r.Closed, rejection.From) >= control.Took*3/2 && r.ClockAhead(r.Closed) >= min(control.Ahead, facts.Horizon)
 }
 
@@ -54,7 +54,7 @@ const NoRetryControl = "even without an outage, a rejected email was not seen to
 
 // whyRetryUnshown is "" for a run that has no probe, or whose probe has an answer.
 func whyRetryUnshown(r *facts.Run) string {
-	_, rejected := r.ProbeRejection()
+	_, rejected := facts.ProbeRejection(r.Record, r.History)
 	switch {
 	case r.RetryProbe == nil:
 		return ""
@@ -62,7 +62,7 @@ func whyRetryUnshown(r *facts.Run) string {
 		return cmp.Or(r.RetryProbe.Untried, "no attempt came that could be rejected")
 	case r.OrderFailed(r.RetryProbe.Customer):
 		return "the order failed when its email was rejected"
-	case r.ProbeMissing() && !r.ProbeHasControl():
+	case facts.ProbeMissing(r) && !facts.ProbeHasControl(r.Record, r.History):
 		return NoRetryControl
 	}
 	return ""

@@ -132,7 +132,7 @@ func caseBefore(r *facts.Run, f finding) string {
 
 // precedeFault reports whether the findings were there before the fault met anything.
 func precedeFault(r *facts.Run, found []finding) bool {
-	injected := r.FirstInjection()
+	injected := facts.FirstInjection(r)
 	for _, f := range found {
 		early := (f.id == repeated || f.id == twoSenders) && f.attempts[len(f.attempts)-1].From < injected
 		if f.id != lostWithoutFault && !early {

@@ -79,10 +79,10 @@ func timeline(r *facts.Run, recipient string, attempts []facts.Attempt, trigger 
 	if trigger != nil && !hasAttempt(attempts, *trigger) {
 		all = append(all, moment{at: trigger.From, kind: result.MomentNotStored, text: describeOther(*trigger, recipient), sender: describeSender(r, *trigger)})
 	}
-	if a, ok := r.UnnamedBefore(recipient, attempts); ok && trigger == nil && !missing { // for a missing one, they follow the timeline
+	if a, ok := facts.UnnamedBefore(r.Record, r.History, recipient, attempts); ok && trigger == nil && !missing { // for a missing one, they follow the timeline
 		all = append(all, moment{at: a.From, kind: result.MomentEvent, text: unnamedFailed + ": " + describe(a), sender: describeSender(r, a)})
 	}
-	if r.WaitedWhileRefused(recipient, attempts) {
+	if facts.WaitedWhileRefused(r.Record, recipient, attempts) {
 		all = append(all, moment{at: r.Repaired, kind: result.MomentEvent, text: "the mail server stopped refusing connections"})
 	}
 	if p, ok := r.CaseOf(recipient); ok { // what came later was meant for other customers

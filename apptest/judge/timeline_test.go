@@ -93,7 +93,7 @@ func TestAnotherEmailToTheSameCustomerCountsAsBetweenTwoCopies(t *testing.T) {
 	own := []facts.Attempt{receipt(1), receipt(2), receipt(4)}
 	ticket := facts.Attempt{ID: 3, From: 3, Recipient: "ann@shop.test"}
 	for want, all := range map[string][]facts.Attempt{"no other email between": own, "other emails between": append(own, ticket)} {
-		r := &facts.Run{Record: &facts.Record{}, History: &facts.History{Attempts: all}}
+		r := facts.ModelOf(Learned{}).Read(&facts.Record{Rows: all})
 		var p copyPattern
 		p.add(r, own, own[0], own[2])
 		require.Contains(t, p.String(), want)

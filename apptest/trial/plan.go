@@ -252,7 +252,7 @@ func (p *Plan) SavedRetryControl() (control *record.RetryControl, known bool) {
 	if err != nil || !ofThisTest {
 		return nil, false
 	}
-	return p.Model.Read((*facts.Record)(&saved)).RetryControl(), true
+	return facts.RetryControl(p.Model.Read((*facts.Record)(&saved))), true
 }
 
 // NeedsPlainer ends a first run that must be repeated with less.

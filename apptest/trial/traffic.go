@@ -98,7 +98,7 @@ func (t *traffic) untilHangsShow() (left time.Duration) {
 	if t.effect.silence != nil {
 		return 0
 	}
-	for _, h := range t.plan.Model.Read(t.rec.snapshot()).Hangs() {
+	for _, h := range facts.Hangs(t.plan.Model.Read(t.rec.snapshot())) {
 		if !h.Hung && !h.Waiting {
 			left = max(left, t.plan.File.Within-h.Lasted()+glance)
 		}
