@@ -15,7 +15,7 @@
 //   - A duplicate is called unavoidable only if the reply to a copy, its sender or the record of that send was lost,
 //     or the sender was paused or kept waiting, and if the mail server removes no duplicates.
 //   - A finding that moving the clock may have caused counts only if a second run has it too, or
-//     if only the first run has a loss: see [facts.Model.DuplicateAfterStep] and [facts.Model.LateByStep].
+//     if only the first run has a loss: see [facts.DuplicateAfterStep] and [facts.LateByStep].
 //   - What mailproof had to kill, to repeat or to leave out is in the result: as a finding, a note, or as not tested.
 //   - A missing email whose retry waits in a queue is not called lost: see [facts.Queues.RetryOf].
 //

@@ -76,11 +76,11 @@ func (e *experiment) runToVerdict(ctx context.Context, f *trial.Fault) (*facts.R
 	if err != nil {
 		return nil, err
 	}
-	after, duplicate := e.Model.DuplicateAfterStep(r)
+	after, duplicate := facts.DuplicateAfterStep(e.Model.Read(r))
 	if duplicate {
 		e.Stand = max(after+standMargin, min(e.File.Within, facts.RealEnd))
 	}
-	if r.Skipped == "" && r.LongOutage == nil && (duplicate || e.Model.LateByStep(r)) {
+	if r.Skipped == "" && r.LongOutage == nil && (duplicate || facts.LateByStep(e.Model.Read(r))) {
 		e.Progress("runs again, and waits before the clock is moved")
 		r, err = e.repeat(ctx, f, r, pace.Patient)
 	} else if judge.ClockMayHaveExpired(e.Model, r) {

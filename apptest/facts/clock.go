@@ -18,8 +18,7 @@ func stepBetween(m *Model, rec *Record, from, to int64) bool {
 
 // DuplicateAfterStep returns how long after the end of the fault the last avoidable duplicate began that followed a
 // step. A step ends the lease of a job, while its worker is only slow, or waits on a timer in memory.
-func (m *Model) DuplicateAfterStep(rec *Record) (after time.Duration, found bool) {
-	r := m.Read(rec)
+func DuplicateAfterStep(r *Run) (after time.Duration, found bool) {
 	for _, d := range r.Arrived() {
 		for i, again := range d.Copies[1:] {
 			avoidable := !r.Unavoidable(d.Copies[i], again) || QueuedTwice(r, d.Copies[:i+1], again)
@@ -52,8 +51,7 @@ func StepMayHaveRepeated(m *Model, rec *Record, d Delivery, first, second Attemp
 }
 
 // LateByStep reports whether only a step has made an email late. A timer in memory may have sent it in time.
-func (m *Model) LateByStep(rec *Record) bool {
-	r := m.Read(rec)
+func LateByStep(r *Run) bool {
 	ended := r.FaultEnded()
 	return r.WithinWritten && slices.ContainsFunc(r.Arrived(), func(d Delivery) bool {
 		at := d.Copies[0].From

@@ -116,15 +116,3 @@ func stillOwns(r *Run, owner string, e *Email) bool {
 func firstTried(h *History, recipient string) int64 {
 	return h.Attempts[slices.IndexFunc(h.Attempts, func(a Attempt) bool { return RecipientOf(a) == recipient })].ID
 }
-
-// ofChannel keeps the promises that a line without a name stands for. If expect lists no text
-// message at all, a customer's address stands for those too.
-func ofChannel(own []Promise, line record.Line, listsSMS bool) []Promise {
-	kept := slices.DeleteFunc(slices.Clone(own), func(p Promise) bool { return listsSMS && IsSMS(p.Subject) != IsSMS(line.Name) })
-	if len(kept) == 0 {
-		p := AnyEmail(line.Recipient)
-		p.Optional = own[0].Optional
-		return []Promise{p}
-	}
-	return kept
-}

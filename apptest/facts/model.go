@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -58,7 +57,7 @@ type Model struct {
 
 	// UsuallyUnserved are the requests that the fake lacks, although the application works without them.
 	UsuallyUnserved []string
-	Opened          opened
+	Opened          Opened
 	Controls        record.Controls
 	newcomers       newcomers
 
@@ -72,28 +71,12 @@ type Model struct {
 	backoff       time.Duration // the part of Within that [Model.WithBackoff] has added
 }
 
-// Promise is an email that a recipient must or may get.
-type Promise struct {
-	Recipient, Subject string
-	kind               Kind
-	// mark and Form are the Mark and the shape of the text, if each run has the same.
-	mark, Form   string
-	FixedSubject bool // each run has this subject
-	named        bool // expect says the subject
-	twin         bool // another promise has the same subject and text
-	Optional     bool
-	second       bool // it is for the second order of a returning customer
-}
-
-// AnyEmail is what is promised to a customer of whom nothing else is known.
-func AnyEmail(recipient string) Promise { return Promise{Recipient: recipient, kind: AnyWords} }
-
 // ModelOf works with no, one or two runs.
 func ModelOf(l record.Learned) *Model {
 	m := &Model{
 		Settings: l.Settings, Baseline: l.KnownFindings(), InRequest: l.Settings.Order, Turns: map[string][2]int64{},
 		Usual: map[string][]Promise{}, typical: 1,
-		IsStaff: map[string]bool{}, Cancelled: map[string]bool{}, owner: map[string]string{}, tomorrow: map[string]bool{},
+		IsStaff: map[string]bool{}, Cancelled: map[string]bool{}, tomorrow: map[string]bool{},
 	}
 	m.FaultFreeRuns, m.UsualContent = RecordsOf(l.Runs), sync.OnceValue(m.learnContent)
 	m.usualReferences = sync.OnceValue(m.learnReferences)
@@ -113,10 +96,10 @@ func ModelOf(l record.Learned) *Model {
 		m.keepCustomers(RecordsOf(l.Runs)[min(i, len(l.Runs)-1)], runs[i])
 	}
 	m.findPromises(runs)
-	m.findKinds()
-	m.findNewcomers(l.Runs[0].Orders)
+	m.Kinds, m.varying = kindsOf(m.Usual)
+	m.newcomers = newcomersOf(m.Usual, l.Runs[0].Orders)
 	m.findUnpromised(m.EmailsOf(m.FaultFreeRuns[0].Unswept()), m.EmailsOf(m.FaultFreeRuns[min(1, len(l.Runs)-1)].Unswept()))
-	m.findOwners()
+	m.owner = ownersOf(m.Usual, m.varying)
 	m.findAloneEmails(l)
 	m.findLater(RecordsOf(l.Runs)[len(l.Runs)-1])
 	m.learnOpens(RecordsOf(l.Runs))
@@ -338,45 +321,47 @@ func promiseOf(a, b *Email) Promise {
 	return p
 }
 
-// findKinds generalises over the customers.
-func (m *Model) findKinds() {
+// kindsOf generalises over the customers. The subjects of the varying kinds differ from run to run.
+func kindsOf(usual map[string][]Promise) (kinds, varying []Kind) {
 	subjects := map[string][]string{}
-	for recipient, promises := range m.Usual {
+	for recipient, promises := range usual {
 		for _, p := range promises {
-			subjects[recipient], m.Kinds = append(subjects[recipient], p.Subject), append(m.Kinds, Kind(Shape(p.Subject)))
+			subjects[recipient] = append(subjects[recipient], p.Subject)
+			kinds = append(kinds, Kind(Shape(p.Subject)))
 			if p.kind.Telling() {
-				m.Kinds = append(m.Kinds, p.kind)
+				kinds = append(kinds, p.kind)
 			}
 			if !p.FixedSubject {
-				m.varying = append(m.varying, p.kind)
+				varying = append(varying, p.kind)
 			}
 		}
 	}
-	m.Kinds = distinct(append(m.Kinds, families(subjects)...))
-	m.varying = distinct(m.varying)
+	return distinct(append(kinds, families(subjects)...)), distinct(varying)
 }
 
-// findOwners looks for subjects and texts that belong to one customer. If those of others change from
+// ownersOf looks for subjects and texts that belong to one customer. If those of others change from
 // run to run, two runs have agreed by chance.
-func (m *Model) findOwners() {
-	all, random := slices.Concat(slices.Collect(maps.Values(m.Usual))...), map[Kind]bool{}
+func ownersOf(usual map[string][]Promise, varying []Kind) map[string]string {
+	owners := map[string]string{}
+	all, random := slices.Concat(slices.Collect(maps.Values(usual))...), map[Kind]bool{}
 	for _, p := range all {
 		random[p.kind] = random[p.kind] || p.mark == ""
 	}
 	claim := func(what, recipient string) {
-		if owner, taken := m.owner[what]; taken && owner != recipient {
+		if owner, taken := owners[what]; taken && owner != recipient {
 			recipient = ""
 		}
-		m.owner[what] = recipient
+		owners[what] = recipient
 	}
 	for _, p := range all {
-		if FitsAny(m.varying, Shape(p.Subject)) {
+		if FitsAny(varying, Shape(p.Subject)) {
 			continue
 		}
 		if claim(p.Subject, p.Recipient); !random[p.kind] {
 			claim(p.mark, p.Recipient)
 		}
 	}
+	return owners
 }
 
 // findLater notes what moving the clock causes without any fault.
@@ -396,40 +381,6 @@ func (m *Model) findLater(r *Record) {
 	m.Later = distinct(append(m.Later, m.Reminders...))
 }
 
-// promised returns the emails that each recipient of a run must or may get. A customer who must get
-// none has an entry without promises. While the orders are being placed, all of them count.
-func (m *Model) promised(r *Record) map[string][]Promise {
-	all := map[string][]Promise{}
-	switch {
-	case r.Listed != nil:
-		m.addListed(all, r.Listed, false)
-		m.addListed(all, r.Unlisted, true)
-	case !m.Order || r.Ordered == 0:
-		for recipient := range m.Usual {
-			all[recipient] = m.promisesTo(recipient, false)
-		}
-	}
-	for _, o := range r.Orders {
-		switch owed := !failed(o) && m.IsCustomer(o.Email) && !m.Cancelled[o.Email]; {
-		case r.Listed == nil:
-			all[o.Email] = m.promisesTo(o.Email, o.Failed != "")
-		case owed && !slices.ContainsFunc(all[o.Email], required):
-			all[o.Email] = m.promisesTo(o.Email, false) // the application has forgotten an order that it had confirmed
-		case all[o.Email] == nil:
-			all[o.Email] = nil
-		}
-	}
-	m.addRepeats(all, r)
-	for _, recipient := range r.Excused {
-		for i := range all[strings.ToLower(recipient)] {
-			all[strings.ToLower(recipient)][i].Optional = true
-		}
-	}
-	return all
-}
-
-func required(p Promise) bool { return !p.Optional }
-
 // promisesTo returns the usual emails of a customer.
 func (m *Model) promisesTo(recipient string, optional bool) []Promise {
 	promises := slices.Clone(m.UsualOf(recipient))
@@ -442,39 +393,6 @@ func (m *Model) promisesTo(recipient string, optional bool) []Promise {
 		promises[i].Optional, seen[p.kind] = p.Optional || optional || furtherDigest, true
 	}
 	return promises
-}
-
-// addListed adds the lines of expect. A line that is there twice means two emails only for an
-// application that sends a subject twice: a query may print a row twice.
-func (m *Model) addListed(all map[string][]Promise, lines []record.Line, optional bool) {
-	times, listsSMS := map[record.Line]int{}, false
-	for _, line := range lines {
-		times[line]++
-		listsSMS = listsSMS || IsSMS(line.Name)
-	}
-	for _, line := range lines {
-		n := times[line]
-		if delete(times, line); n == 0 {
-			continue
-		}
-		own := m.promisesTo(line.Recipient, optional)
-		if line.Name == "" || line.Name == application.SMS {
-			own = ofChannel(own, line, listsSMS)
-		} else {
-			own = slices.DeleteFunc(own, func(p Promise) bool { return p.Subject != line.Name })
-			if len(own) == 0 || n > 1 {
-				own = []Promise{{Recipient: line.Recipient, Subject: line.Name, kind: Kind(Shape(line.Name)), FixedSubject: true, Optional: optional}}
-			}
-			for i := range own {
-				own[i].named, own[i].FixedSubject = true, true
-			}
-		}
-		if m.repeatsSubject && len(own) == 1 && n > 1 {
-			own[0].twin = true
-			own = slices.Repeat(own, n)
-		}
-		all[line.Recipient] = append(all[line.Recipient], own...)
-	}
 }
 
 // GetsOwnEmails reports whether a recipient is a customer without a fault, today or when the clock is moved.

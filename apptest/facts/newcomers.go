@@ -17,16 +17,16 @@ type newcomers struct {
 	owed []Promise
 }
 
-// findNewcomers generalises over the customers. It takes a similar email from each of them until none is left:
+// newcomersOf generalises over the customers. It takes a similar email from each of them until none is left:
 // one that all customers get is required, and any other is optional.
-func (m *Model) findNewcomers(orders []record.Order) {
-	getsNothing := func(o record.Order) bool { return m.Usual[o.Email] == nil }
+func newcomersOf(usual map[string][]Promise, orders []record.Order) newcomers {
+	getsNothing := func(o record.Order) bool { return usual[o.Email] == nil }
 	if len(orders) == 0 || slices.ContainsFunc(orders, getsNothing) {
-		return
+		return newcomers{}
 	}
 	_, domain, _ := strings.Cut(orders[0].Email, "@")
-	m.newcomers = newcomers{after: len(orders), domain: "@" + domain}
-	left := Map(orders, func(o record.Order) []Promise { return slices.Clone(m.Usual[o.Email]) })
+	n := newcomers{after: len(orders), domain: "@" + domain}
+	left := Map(orders, func(o record.Order) []Promise { return slices.Clone(usual[o.Email]) })
 	for len(left) > 0 {
 		sample := slices.MinFunc(left, func(a, b []Promise) int { return cmp.Compare(len(a), len(b)) })[0]
 		var similar []Promise
@@ -39,9 +39,10 @@ func (m *Model) findNewcomers(orders []record.Order) {
 		}
 		common := commonTo(similar)
 		common.Optional = common.Optional || len(similar) < len(orders)
-		m.newcomers.owed = append(m.newcomers.owed, common)
+		n.owed = append(n.owed, common)
 		left = Filter(left, func(own []Promise) bool { return len(own) > 0 })
 	}
+	return n
 }
 
 // commonTo keeps what all promises agree on.

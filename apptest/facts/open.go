@@ -55,7 +55,7 @@ func Uses(r *Run) (all []Use) {
 		}
 		orders := r.ordersUntil(customer, d.Copies[0].From)
 		i := slices.IndexFunc(all, func(u Use) bool {
-			same := u.Name() == d.Name() || len(orders) != 1 && r.OneKind(u.Name(), d.Name())
+			same := u.Name() == d.Name() || len(orders) != 1 && r.Opened.OneKind(u.Name(), d.Name())
 			return u.Promise.Recipient == customer && same
 		})
 		switch {
@@ -135,14 +135,10 @@ func (r *Record) addOpens(all []Use) {
 	}
 }
 
-// OneKind compares two subjects.
-func (m *Model) OneKind(a, b string) bool {
-	return !m.Opened.severalKinds || Shape(a) == Shape(b) || shareKind(m.Kinds, Shape(a), Shape(b))
-}
-
-// opened is what the command open has shown without a fault.
-type opened struct {
-	severalKinds bool // a customer gets more than one email
+// Opened is what the command open has shown without a fault.
+type Opened struct {
+	kinds        []Kind // see [Model.Kinds]
+	severalKinds bool   // a customer gets more than one email
 	// Usable has a subject of each kind that has worked, unusable an email of each other kind.
 	Usable   []string
 	Unusable []Use
@@ -153,9 +149,14 @@ type opened struct {
 	followUps map[[2]string]bool
 }
 
+// OneKind compares two subjects.
+func (o *Opened) OneKind(a, b string) bool {
+	return !o.severalKinds || Shape(a) == Shape(b) || shareKind(o.kinds, Shape(a), Shape(b))
+}
+
 // IsUsable reports whether open has worked for such an email without a fault.
-func (m *Model) IsUsable(subject string) bool {
-	return slices.ContainsFunc(m.Opened.Usable, func(other string) bool { return m.OneKind(subject, other) })
+func (o *Opened) IsUsable(subject string) bool {
+	return slices.ContainsFunc(o.Usable, func(other string) bool { return o.OneKind(subject, other) })
 }
 
 func (m *Model) learnOpens(runs []*Record) {
@@ -163,6 +164,7 @@ func (m *Model) learnOpens(runs []*Record) {
 		return
 	}
 	o := &m.Opened
+	o.kinds = m.Kinds
 	for _, promises := range m.Usual {
 		o.severalKinds = o.severalKinds || len(promises) > 1
 	}
@@ -172,12 +174,12 @@ func (m *Model) learnOpens(runs []*Record) {
 		all, o.Lifetimes = append(all, uses...), append(o.Lifetimes, r.Survived(uses)...)
 	}
 	for _, u := range all {
-		if u.works && !m.IsUsable(u.Name()) {
+		if u.works && !o.IsUsable(u.Name()) {
 			o.Usable = append(o.Usable, u.Name())
 		}
 	}
 	for _, u := range all {
-		if u.Failed() && !m.IsUsable(u.Name()) && !slices.ContainsFunc(o.Unusable, func(v Use) bool { return m.OneKind(u.Name(), v.Name()) }) {
+		if u.Failed() && !o.IsUsable(u.Name()) && !slices.ContainsFunc(o.Unusable, func(v Use) bool { return o.OneKind(u.Name(), v.Name()) }) {
 			o.Unusable = append(o.Unusable, u)
 		}
 	}
@@ -226,7 +228,7 @@ func (m *Model) ToOpen(r *Record, maxTries int) (all [][]Attempt) {
 		return cmp.Or(cmp.Compare(began[b.Promise.Recipient], began[a.Promise.Recipient]), cmp.Compare(a.Shape, b.Shape))
 	})
 	for _, u := range uses {
-		worthTrying := r.FaultFree() || m.IsUsable(u.Name())
+		worthTrying := r.FaultFree() || m.Opened.IsUsable(u.Name())
 		decided := u.works || u.Hung() || u.BeforeRepeat
 		if decided || !worthTrying {
 			continue
@@ -312,10 +314,10 @@ func (r *Record) Survived(uses []Use) []record.Lifetime {
 // Lifetime is between two ages; fails is 0 if no email was seen to expire.
 type Lifetime struct{ Works, Fails time.Duration }
 
-func (m *Model) LifetimeOf(subject string, known []record.Lifetime) (l Lifetime) {
+func (o *Opened) LifetimeOf(subject string, known []record.Lifetime) (l Lifetime) {
 	for _, k := range known {
 		switch {
-		case !m.OneKind(subject, k.Subject):
+		case !o.OneKind(subject, k.Subject):
 		case k.Works:
 			l.Works = max(l.Works, k.Age)
 		case l.Fails == 0 || k.Age < l.Fails:
@@ -337,11 +339,11 @@ type Probe struct {
 // Sample returns an unopened email for a probe, and its age now. It returns false if none is left, or if the
 // run has answered the probe already.
 func (m *Model) Sample(r *Record, p Probe) (a Attempt, age time.Duration, ok bool) {
-	if l := m.LifetimeOf(p.Subject, m.MeasuredLifetimes(r)); l.Fails > 0 || l.Works >= p.Age {
+	if l := m.Opened.LifetimeOf(p.Subject, MeasuredLifetimes(m.Read(r))); l.Fails > 0 || l.Works >= p.Age {
 		return Attempt{}, 0, false
 	}
 	for _, copies := range m.ToOpen(r, 1) {
-		if a = copies[0]; m.OneKind(p.Subject, a.Subject) {
+		if a = copies[0]; m.Opened.OneKind(p.Subject, a.Subject) {
 			from := a.DotAt
 			if p.AtMost {
 				from, _ = m.orderedAt(r, a)
@@ -353,8 +355,7 @@ func (m *Model) Sample(r *Record, p Probe) (a Attempt, age time.Duration, ok boo
 }
 
 // MeasuredLifetimes is what the run of some probes has shown.
-func (m *Model) MeasuredLifetimes(rec *Record) []record.Lifetime {
-	r := m.Read(rec)
+func MeasuredLifetimes(r *Run) []record.Lifetime {
 	uses := Uses(r)
 	all := r.Survived(uses)
 	for _, u := range uses {

@@ -16,7 +16,7 @@ func (m *Model) Read(rec *Record) *Run {
 		m = m.WithOutage(o.Length)
 	}
 	rec, endedBefore := rec.withUnreadReplies()
-	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: m.promised(rec), Emails: m.EmailsOf(rec)}
+	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: promisesIn(m, rec), Emails: m.EmailsOf(rec)}
 	r.Cases, r.chained, r.repeatedOrders = rec.injectedCases(), rec.Schedule != nil, rec.Repeats
 	r.Parallel = max(r.Parallel, m.usualParallel)
 	r.held = rec.longHeldReply()

@@ -169,12 +169,6 @@ func (m *Model) LearningView(r *Record, earlier []record.Record) View {
 // CountMissing counts the promised emails that have not arrived as promised.
 func (m *Model) CountMissing(r *Record) int { return m.Read(r).Outstanding() }
 
-// AllMissing reports whether emails were promised, and none of them has arrived.
-func (m *Model) AllMissing(rec *Record) bool {
-	r := m.Read(rec)
-	return len(r.Deliveries) > 0 && len(r.Missing()) == len(r.Deliveries)
-}
-
 // Arrivals returns the first copy of each promised email, by time.
 func (m *Model) Arrivals(r *Record) []Attempt {
 	due := Filter(m.Read(r).Arrived(), func(d Delivery) bool { return !d.Optional })

@@ -52,11 +52,11 @@ func failures(r *facts.Run) (all []failure) {
 	uses := facts.Uses(r)
 	known := slices.Concat(r.Opened.Lifetimes, r.Survived(uses), r.Lifetimes)
 	for _, u := range uses {
-		if u.Failed() && r.IsUsable(u.Name()) {
-			f := failure{Use: u, Ages: facts.AgesOf(r, u), lifetime: r.LifetimeOf(u.Name(), known)}
+		if u.Failed() && r.Opened.IsUsable(u.Name()) {
+			f := failure{Use: u, Ages: facts.AgesOf(r, u), lifetime: r.Opened.LifetimeOf(u.Name(), known)}
 			f.renewed = f.Stepped && slices.ContainsFunc(uses, func(other facts.Use) bool {
 				works := len(other.Opens) > 0 && !other.Failed()
-				return works && r.OneKind(u.Name(), other.Name()) && facts.AgesOf(r, other).MinAge >= f.lifetime.Fails
+				return works && r.Opened.OneKind(u.Name(), other.Name()) && facts.AgesOf(r, other).MinAge >= f.lifetime.Fails
 			})
 			f.why = openExemptions.find(r, f)
 			all = append(all, f)
@@ -170,7 +170,7 @@ func Unopenable(l Learned) error {
 		r := m.Read(rec.Unswept())
 		blamed := sum(checkOpens(r), of(unusable)) > 0
 		failed := facts.Filter(facts.Uses(r), func(u facts.Use) bool {
-			explained := m.Opened.Usable != nil && (blamed || !m.IsUsable(u.Name()))
+			explained := m.Opened.Usable != nil && (blamed || !m.Opened.IsUsable(u.Name()))
 			return u.Hung() || u.Failed() && !explained
 		})
 		if len(failed) == 0 {
@@ -199,7 +199,7 @@ func Probes(m *facts.Model, r *facts.Record) (all []facts.Probe) {
 		subject, known := left[0].Name(), left[0].lifetime.Works
 		var waited, youngest, oldest []facts.Probe
 		left = slices.DeleteFunc(left, func(f failure) bool {
-			if !m.OneKind(subject, f.Name()) {
+			if !m.Opened.OneKind(subject, f.Name()) {
 				return false
 			}
 			at := func(age time.Duration, atMost bool) facts.Probe {

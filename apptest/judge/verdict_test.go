@@ -586,8 +586,8 @@ func TestFindingThatAStepMayHaveCausedIsCheckedAgain(t *testing.T) {
 			}
 		})
 		m := facts.ModelOf(l)
-		_, duplicate := m.DuplicateAfterStep((*facts.Record)(&r))
-		require.Equal(t, c.want, duplicate || m.LateByStep((*facts.Record)(&r)), name)
+		_, duplicate := facts.DuplicateAfterStep(m.Read((*facts.Record)(&r)))
+		require.Equal(t, c.want, duplicate || facts.LateByStep(m.Read((*facts.Record)(&r))), name)
 	}
 }
 

@@ -255,10 +255,15 @@ func (s *study) run(ctx context.Context, n int) (_ *facts.Record, err error) {
 		return nil, fmt.Errorf("%s The logs are in %s\n\n%s", nothingArrived(r, s.Settings.Within), s.Config.Dir, said)
 	case s.Settings.Expect && len(r.Listed) == 0:
 		return nil, mismatch{noRecipient(res.Printed, r.Stored())}
-	case facts.ModelOf(record.Learned{Settings: s.Settings}).AllMissing(r):
+	case allMissing(facts.ModelOf(record.Learned{Settings: s.Settings}).Read(r)):
 		return r, mismatch{wrongCustomers(r, s.Config.File)}
 	}
 	return r, nil
+}
+
+// allMissing reports whether emails were promised, and none of them has arrived.
+func allMissing(r *facts.Run) bool {
+	return len(r.Deliveries) > 0 && len(r.Missing()) == len(r.Deliveries)
 }
 
 func settingsOf(f application.File) record.Settings {

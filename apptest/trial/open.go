@@ -226,7 +226,7 @@ func (op *opener) openCopy(ctx context.Context, a ledger.Attempt, variables map[
 func (op *opener) keepForSpoiling(m *facts.Model, due [][]ledger.Attempt) (rest [][]ledger.Attempt) {
 	for i, copies := range due {
 		a := copies[0]
-		sameKind := func(b ledger.Attempt) bool { return m.OneKind(a.Subject, b.Subject) }
+		sameKind := func(b ledger.Attempt) bool { return m.Opened.OneKind(a.Subject, b.Subject) }
 		hasTwin := slices.ContainsFunc(due[i+1:], func(other []ledger.Attempt) bool { return sameKind(other[0]) })
 		if hasTwin && !slices.ContainsFunc(op.kept, sameKind) {
 			op.kept = append(op.kept, a)
@@ -242,7 +242,7 @@ func (op *opener) keepForSpoiling(m *facts.Model, due [][]ledger.Attempt) (rest 
 func (op *opener) openSpoiled(ctx context.Context, m *facts.Model, r *facts.Record) (tries []record.Open, err error) {
 	for _, a := range op.kept {
 		wrong := op.inbox.Spoil(a.ID)
-		if len(wrong) == 0 || !m.IsUsable(a.Subject) {
+		if len(wrong) == 0 || !m.Opened.IsUsable(a.Subject) {
 			continue
 		}
 		op.plan.Progress("checks that open fails with a wrong link or code")
