@@ -66,8 +66,8 @@ func (m *Model) findAloneEmails(l record.Learned) {
 }
 
 // AloneCustomers has the $N of those who got an email when they ordered alone, in ascending order.
-func (m *Model) AloneCustomers() []int {
-	return distinct(Map(m.AloneEmails, func(e *Email) int { return CustomerNumber(e.Recipient) }))
+func AloneCustomers(alone []*Email) []int {
+	return distinct(Map(alone, func(e *Email) int { return CustomerNumber(e.Recipient) }))
 }
 
 // learnReferences returns them without Current.

@@ -79,7 +79,7 @@ func (m *Model) UnsampledKinds() (chosen []int) {
 		return nil
 	}
 	wordings := m.wordings()
-	samples := Map(m.AloneCustomers(), func(n int) wording { return wordings[n] })
+	samples := Map(AloneCustomers(m.AloneEmails), func(n int) wording { return wordings[n] })
 	distance := func(n int) int { return slices.Min(Map(samples, wordings[n].distance)) }
 	left := sampleCandidates(slices.Sorted(maps.Keys(wordings)))
 	for {

@@ -29,7 +29,7 @@ func RemindsOfOrder(m *Model, rec *Record, a Attempt) bool {
 			case theirs.Parts == nil:
 			case !isReminder && RecipientOf(b) == customer:
 				ofOrder = append(ofOrder, theirs.Parts)
-			case isReminder && !cancelled && m.oneReminder(a.Subject, b.Subject):
+			case isReminder && !cancelled && oneReminder(m.Reminders, a.Subject, b.Subject):
 				equal = equal || theirs.Shape == own.Shape
 				if ofAnother == nil && RecipientOf(b) != customer {
 					ofAnother = theirs.Parts
@@ -67,8 +67,8 @@ func namesOrder(reminder, ofAnother *content.Email, ofOrder []*content.Email) bo
 var greeting = regexp.MustCompile(`(?i)^(?:hi|hello|hey|dear|hallo|liebe|lieber|hola|bonjour|cher|chère|ciao|olá)$`)
 
 // oneReminder compares the subjects of two reminders.
-func (m *Model) oneReminder(a, b string) bool {
-	return Shape(a) == Shape(b) || shareKind(m.Reminders, Shape(a), Shape(b))
+func oneReminder(reminders []Kind, a, b string) bool {
+	return Shape(a) == Shape(b) || shareKind(reminders, Shape(a), Shape(b))
 }
 
 // maxNameWords is how many words after a greeting may be a name.

@@ -52,7 +52,7 @@ func (r *Record) injectedCases() []Case {
 }
 
 // LosesStepReplies reports whether the fault of the run lets steps take place, and drops their replies.
-func (r *Record) LosesStepReplies() bool { return r.Fault == faults.StepReplyLost }
+func LosesStepReplies(fault string) bool { return fault == faults.StepReplyLost }
 
 // Met reports whether a customer's order met the case.
 func (p Case) Met(recipient string) bool { return met(p.Customers, recipient) }
@@ -173,7 +173,7 @@ func met(customers []string, recipient string) bool {
 // CaseOf returns the case that met a customer's order.
 func (r *Record) CaseOf(recipient string) (Case, bool) {
 	if r.Schedule != nil {
-		return r.caseOfChain(recipient)
+		return caseOfChain(r, recipient)
 	}
 	return Find(r.injectedCases(), func(c Case) bool { return c.Met(recipient) })
 }
@@ -331,7 +331,7 @@ func (r *Record) ChainOf(recipient string) (faults.Met, bool) {
 }
 
 // caseOfChain is a whole chain as one case.
-func (r *Record) caseOfChain(recipient string) (Case, bool) {
+func caseOfChain(r *Record, recipient string) (Case, bool) {
 	m, ok := r.ChainOf(recipient)
 	if !ok {
 		return Case{}, false
@@ -350,12 +350,12 @@ func (r *Record) caseOfChain(recipient string) (Case, bool) {
 type Gap struct{ Fault, Label, Why string }
 
 // StepsAfterSend returns the labels of the steps that a sender takes in a service after it has handed over an email.
-func (r *Record) StepsAfterSend(service string) (labels []string) {
-	if r.Breaks == nil {
+func StepsAfterSend(breaks *record.Breaks, service string) (labels []string) {
+	if breaks == nil {
 		return nil
 	}
 	var senders []string
-	for _, s := range r.Breaks.Steps {
+	for _, s := range breaks.Steps {
 		if s.Service == faults.TheMailServer {
 			senders = append(senders, s.Process)
 		} else if s.Service == service && slices.Contains(senders, s.Process) {
@@ -366,20 +366,20 @@ func (r *Record) StepsAfterSend(service string) (labels []string) {
 }
 
 // UncancelledSteps returns the steps at which nobody cancelled.
-func (r *Record) UncancelledSteps() (gaps []Gap) {
-	if r.Breaks == nil {
+func UncancelledSteps(breaks *record.Breaks, fault string) (gaps []Gap) {
+	if breaks == nil {
 		return nil
 	}
-	for _, text := range r.Breaks.Uncancelled {
+	for _, text := range breaks.Uncancelled {
 		process, rest, _ := strings.Cut(text, ": ")
 		step, why, _ := strings.Cut(rest, ": ")
-		gaps = append(gaps, Gap{r.Fault, process + ": " + step, why})
+		gaps = append(gaps, Gap{fault, process + ": " + step, why})
 	}
 	return gaps
 }
 
 // CommitsNotOvertaken returns the slow commits that no second order has overtaken.
-func (r *Record) CommitsNotOvertaken() (gaps []Gap) {
+func CommitsNotOvertaken(r *Record) (gaps []Gap) {
 	for _, c := range r.injectedCases() {
 		if c.NotOvertaken != "" {
 			gaps = append(gaps, Gap{r.Fault, c.Label + " with a second order that overtakes it", c.NotOvertaken})

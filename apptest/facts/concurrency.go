@@ -50,9 +50,9 @@ type program struct {
 	child   int
 }
 
-func (r *Record) programsBySession() map[int64]program {
+func programsBySession(connections []Connection) map[int64]program {
 	programs := map[int64]program{}
-	for _, c := range r.Connections {
+	for _, c := range connections {
 		programs[c.Session] = program{c.Process, c.Child}
 	}
 	return programs
@@ -61,7 +61,7 @@ func (r *Record) programsBySession() map[int64]program {
 // hasThreads reports whether a program made an attempt while it waited for the reply to another, or while it kept other
 // connections to the same server. The fakes take new connections one by one, so attempts alone often do not show it.
 func (r *Record) hasThreads() bool {
-	programs := r.programsBySession()
+	programs := programsBySession(r.Connections)
 	waiting := map[program]Attempt{} // the attempt that is answered last
 	for _, a := range slices.SortedStableFunc(slices.Values(r.Rows), ByTime) {
 		a.To = cmp.Or(a.To, r.Closed)
@@ -77,7 +77,7 @@ func (r *Record) hasThreads() bool {
 		for _, c := range r.Connections {
 			sameServer := c.Session/application.APISessions == a.Session/application.APISessions
 			sibling := c.Session != a.Session && programs[c.Session] == own
-			if sibling && sameServer && r.keptDuring(c, a) {
+			if sibling && sameServer && keptDuring(r, c, a) {
 				others++
 			}
 		}
@@ -98,7 +98,7 @@ func unansweredUntil(a Attempt) int64 {
 }
 
 // keptDuring reports whether a client kept a connection from before an attempt until after it.
-func (r *Record) keptDuring(c Connection, a Attempt) bool {
+func keptDuring(r *Record, c Connection, a Attempt) bool {
 	if len(c.Lines) == 0 || c.Lines[0].At > a.From {
 		return false
 	}

@@ -20,7 +20,7 @@ type heldReply struct {
 	later []string
 }
 
-func (r *Record) longHeldReply() *heldReply {
+func longHeldReply(r *Record) *heldReply {
 	enough := faults.Of(r.Fault).EnoughWait
 	if enough == 0 {
 		return nil

@@ -138,7 +138,7 @@ func (r *Record) split() (awaited, later []Attempt) {
 		}
 	}
 	kinds = append(kinds, families(before)...)
-	followsOpen := r.followsOpen()
+	followsOpen := followsOpen(r)
 	for _, a := range r.Rows {
 		own := Shape(a.Subject)
 		switch {

@@ -53,7 +53,7 @@ func Uses(r *Run) (all []Use) {
 		if _, cancelled := r.CancelOf(customer); cancelled || r.Listed != nil && d.Optional {
 			continue
 		}
-		orders := r.ordersUntil(customer, d.Copies[0].From)
+		orders := ordersUntil(r.Orders, r.Repeats, customer, d.Copies[0].From)
 		i := slices.IndexFunc(all, func(u Use) bool {
 			same := u.Name() == d.Name() || len(orders) != 1 && r.Opened.OneKind(u.Name(), d.Name())
 			return u.Promise.Recipient == customer && same
@@ -68,33 +68,33 @@ func Uses(r *Run) (all []Use) {
 		}
 	}
 	all = slices.DeleteFunc(all, func(u Use) bool { // a later order may replace the token although its own email has not come
-		orders := r.ordersUntil(u.Promise.Recipient, r.Closed)
+		orders := ordersUntil(r.Orders, r.Repeats, u.Promise.Recipient, r.Closed)
 		return len(orders) > 1 && orders[len(orders)-1].From > u.newest().From
 	})
-	all = r.splitAtRepeats(all)
-	r.addOpens(all)
+	all = splitAtRepeats(r.Repeats, r.Opens, all)
+	addOpens(r.Opens, all)
 	return all
 }
 
 // openedBeforeRepeat returns the tries of some copies that came before their customer's failed order was sent again.
-func (r *Record) openedBeforeRepeat(customer string, copies []Attempt) []record.Open {
-	p, repeated := Find(r.Repeats, func(p record.Repeat) bool { return p.Email == customer && p.When == record.AfterFailure })
-	return Filter(r.Opens, func(o record.Open) bool {
+func openedBeforeRepeat(repeats []record.Repeat, opens []record.Open, customer string, copies []Attempt) []record.Open {
+	p, repeated := Find(repeats, func(p record.Repeat) bool { return p.Email == customer && p.When == record.AfterFailure })
+	return Filter(opens, func(o record.Open) bool {
 		return repeated && o.From < p.From && slices.ContainsFunc(copies, func(a Attempt) bool { return a.ID == o.Row })
 	})
 }
 
 // UsedBeforeRepeat reports whether an email of a failed order had worked before the order was sent again.
-func (r *Record) UsedBeforeRepeat(customer string) bool {
+func UsedBeforeRepeat(r *Record, customer string) bool {
 	own := Filter(r.Rows, func(a Attempt) bool { return RecipientOf(a) == customer })
-	return slices.ContainsFunc(r.openedBeforeRepeat(customer, own), worked)
+	return slices.ContainsFunc(openedBeforeRepeat(r.Repeats, r.Opens, customer, own), worked)
 }
 
 // splitAtRepeats makes a use of its own from the copies that had failed before their order was sent again, so that
 // a later copy does not make up for them.
-func (r *Record) splitAtRepeats(uses []Use) (all []Use) {
+func splitAtRepeats(repeats []record.Repeat, opens []record.Open, uses []Use) (all []Use) {
 	for _, u := range uses {
-		tries := r.openedBeforeRepeat(u.Promise.Recipient, u.AllCopies)
+		tries := openedBeforeRepeat(repeats, opens, u.Promise.Recipient, u.AllCopies)
 		if len(tries) == 0 || slices.ContainsFunc(tries, worked) {
 			all = append(all, u)
 			continue
@@ -110,23 +110,23 @@ func (r *Record) splitAtRepeats(uses []Use) (all []Use) {
 	return all
 }
 
-func (r *Record) ordersUntil(customer string, at int64) []record.Order {
-	own := Filter(r.Orders, func(o record.Order) bool { return o.Email == customer && o.From <= at })
-	if p, _ := LastRepeat(r.Repeats, customer, at); p.InPlaceOf != "" {
+func ordersUntil(orders []record.Order, repeats []record.Repeat, customer string, at int64) []record.Order {
+	own := Filter(orders, func(o record.Order) bool { return o.Email == customer && o.From <= at })
+	if p, _ := LastRepeat(repeats, customer, at); p.InPlaceOf != "" {
 		own = append(own, p.Order)
 	}
 	return own
 }
 
 // addOpens also counts an email as working if its link or code worked in another one: it may work only once.
-func (r *Record) addOpens(all []Use) {
+func addOpens(opens []record.Open, all []Use) {
 	of, spent := map[int64]*Use{}, map[[2]string]bool{}
 	for i, u := range all {
 		for _, a := range u.AllCopies {
 			of[a.ID] = &all[i]
 		}
 	}
-	for _, o := range r.Opens {
+	for _, o := range opens {
 		if u := of[o.Row]; u != nil {
 			value := [2]string{u.Promise.Recipient, strings.TrimSpace(o.Link + " " + o.Code)}
 			u.Opens, u.works = append(u.Opens, o), u.works || worked(o) || spent[value]
@@ -171,7 +171,7 @@ func (m *Model) learnOpens(runs []*Record) {
 	var all []Use
 	for _, r := range runs {
 		uses := Uses(m.Read(r.Unswept()))
-		all, o.Lifetimes = append(all, uses...), append(o.Lifetimes, r.Survived(uses)...)
+		all, o.Lifetimes = append(all, uses...), append(o.Lifetimes, Survived(r, uses)...)
 	}
 	for _, u := range all {
 		if u.works && !o.IsUsable(u.Name()) {
@@ -185,10 +185,10 @@ func (m *Model) learnOpens(runs []*Record) {
 	}
 	o.followUps = map[[2]string]bool{}
 	for _, r := range runs {
-		follows := r.followsOpen()
+		follows := followsOpen(r)
 		for _, a := range r.Rows {
 			if a.Stored && follows(a) {
-				o.followUps[r.shapes(a)] = true
+				o.followUps[shapesOf(r.Contents, a)] = true
 			}
 			if r.Controls != nil && slices.ContainsFunc(r.Controls.Spoiled, func(try record.Open) bool { return try.Row == a.ID && worked(try) }) {
 				o.Unproven = append(o.Unproven, a.Subject)
@@ -197,13 +197,13 @@ func (m *Model) learnOpens(runs []*Record) {
 	}
 }
 
-func (r *Record) shapes(a Attempt) [2]string {
-	return [2]string{Shape(a.Subject), r.Contents[a.ID].Shape}
+func shapesOf(contents map[int64]record.Content, a Attempt) [2]string {
+	return [2]string{Shape(a.Subject), contents[a.ID].Shape}
 }
 
 // followsOpen tells, in a run without a fault, the emails that open has caused: those of a new kind that
 // came after it, and before the next step of the clock.
-func (r *Record) followsOpen() func(Attempt) bool {
+func followsOpen(r *Record) func(Attempt) bool {
 	after := func(a Attempt) bool {
 		return slices.ContainsFunc(r.Opens, func(o record.Open) bool { return o.From < a.From && r.ClockAhead(o.From) == r.ClockAhead(a.From) })
 	}
@@ -211,10 +211,10 @@ func (r *Record) followsOpen() func(Attempt) bool {
 	for _, a := range r.Rows {
 		unswept := r.Swept == 0 || a.From < r.Swept
 		if unswept && a.Stored && !after(a) {
-			usual[r.shapes(a)] = true
+			usual[shapesOf(r.Contents, a)] = true
 		}
 	}
-	return func(a Attempt) bool { return after(a) && !usual[r.shapes(a)] }
+	return func(a Attempt) bool { return after(a) && !usual[shapesOf(r.Contents, a)] }
 }
 
 // ToOpen returns, for each email that has not worked yet, the copies with fewer tries than maxTries, the newest first.
@@ -261,13 +261,13 @@ type Ages struct {
 }
 
 // orderedAt is when the order of a copy began and ended, or when the clock made it due.
-func (m *Model) orderedAt(r *Record, a Attempt) (from, to int64) {
+func orderedAt(delay time.Duration, r *Record, a Attempt) (from, to int64) {
 	from, to = r.Began, r.Ordered
-	if own := r.ordersUntil(RecipientOf(a), a.From); len(own) > 0 {
+	if own := ordersUntil(r.Orders, r.Repeats, RecipientOf(a), a.From); len(own) > 0 {
 		from, to = own[0].From, own[len(own)-1].To
 	}
 	for _, s := range r.Steps {
-		if s.Ahead <= m.Delay && s.At < a.From {
+		if s.Ahead <= delay && s.At < a.From {
 			from, to = s.At, s.At
 		}
 	}
@@ -276,7 +276,7 @@ func (m *Model) orderedAt(r *Record, a Attempt) (from, to int64) {
 
 func AgesOf(r *Run, u Use) (age Ages) {
 	first := u.AllCopies[0]
-	from, made := r.orderedAt(r.Record, first)
+	from, made := orderedAt(r.Delay, r.Record, first)
 	if tried := r.AttemptsOf(u.Delivery)[0]; tried.From < first.From { // the first attempt may have made the token
 		made = max(made, tried.From)
 	}
@@ -297,7 +297,7 @@ func AgesOf(r *Run, u Use) (age Ages) {
 }
 
 // Survived returns, for each shape of a subject, the greatest age at which an email has worked.
-func (r *Record) Survived(uses []Use) []record.Lifetime {
+func Survived(r *Record, uses []Use) []record.Lifetime {
 	oldest := map[string]record.Lifetime{}
 	for _, u := range uses {
 		for _, a := range u.AllCopies {
@@ -346,7 +346,7 @@ func (m *Model) Sample(r *Record, p Probe) (a Attempt, age time.Duration, ok boo
 		if a = copies[0]; m.Opened.OneKind(p.Subject, a.Subject) {
 			from := a.DotAt
 			if p.AtMost {
-				from, _ = m.orderedAt(r, a)
+				from, _ = orderedAt(m.Delay, r, a)
 			}
 			return a, r.Elapsed(from, r.Closed), true
 		}
@@ -357,7 +357,7 @@ func (m *Model) Sample(r *Record, p Probe) (a Attempt, age time.Duration, ok boo
 // MeasuredLifetimes is what the run of some probes has shown.
 func MeasuredLifetimes(r *Run) []record.Lifetime {
 	uses := Uses(r)
-	all := r.Survived(uses)
+	all := Survived(r.Record, uses)
 	for _, u := range uses {
 		if u.Failed() && !u.Last().Hung {
 			all = append(all, record.Lifetime{Subject: u.Name(), Age: AgesOf(r, u).MaxAge})

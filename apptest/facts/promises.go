@@ -115,7 +115,7 @@ func (b *promiseBook) addRepeats() {
 		if !repeated || !b.rec.confirmed(o) && !slices.ContainsFunc(listed, required) {
 			continue
 		}
-		if b.rec.UsedBeforeRepeat(o.Email) { // the customer is served, so the repeat need not send anything
+		if UsedBeforeRepeat(b.rec, o.Email) { // the customer is served, so the repeat need not send anything
 			b.all[o.Email] = b.model.promisesTo(o.Email, true)
 			continue
 		}

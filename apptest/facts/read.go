@@ -15,13 +15,13 @@ func (m *Model) Read(rec *Record) *Run {
 	if o := rec.LongOutage; o != nil && o.Required {
 		m = m.WithOutage(o.Length)
 	}
-	rec, endedBefore := rec.withUnreadReplies()
+	rec, endedBefore := withUnreadReplies(rec)
 	r := &Run{Model: m, Record: rec, History: newHistory(rec.Rows, rec.Events), Promises: promisesIn(m, rec), Emails: m.EmailsOf(rec)}
 	r.Cases, r.chained, r.repeatedOrders = rec.injectedCases(), rec.Schedule != nil, rec.Repeats
 	r.Parallel = max(r.Parallel, m.usualParallel)
-	r.held = rec.longHeldReply()
+	r.held = longHeldReply(rec)
 	r.endedBefore = endedBefore
-	r.programs = rec.programsBySession()
+	r.programs = programsBySession(rec.Connections)
 	r.threaded = sync.OnceValue(func() bool { return isThreaded(r) })
 	r.Senders = &Senders{rec: rec, history: r.History, command: "workload"}
 	if m.Order {
@@ -88,7 +88,7 @@ func (r *Run) setFollowUpsAside() {
 	}
 	for recipient, emails := range r.Emails {
 		r.Emails[recipient] = slices.DeleteFunc(emails, func(e *Email) bool {
-			return e.Copies[0].From > r.Opens[0].From && r.Opened.followUps[r.shapes(e.Copies[0])]
+			return e.Copies[0].From > r.Opens[0].From && r.Opened.followUps[shapesOf(r.Contents, e.Copies[0])]
 		})
 	}
 }

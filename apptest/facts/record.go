@@ -92,24 +92,24 @@ func (r *Record) CancelOf(address string) (record.Cancel, bool) {
 }
 
 // CommandAtStep repeats the run for one step or service only; "" if there is none, or the run was already that.
-func (r *Record) CommandAtStep(label string) string {
-	if label == "" || r.Command == "" || strings.Contains(r.Command, " --step ") {
+func CommandAtStep(command string, label string) string {
+	if label == "" || command == "" || strings.Contains(command, " --step ") {
 		return ""
 	}
-	return r.Command + " --step '" + strings.ReplaceAll(label, "'", `'\''`) + "'"
+	return command + " --step '" + strings.ReplaceAll(label, "'", `'\''`) + "'"
 }
 
 // CommandWithin repeats the run with another within; "" if its command is not known.
-func (r *Record) CommandWithin(within time.Duration) string {
-	if r.Command == "" {
+func CommandWithin(line string, within time.Duration) string {
+	if line == "" {
 		return ""
 	}
-	command, _, _ := strings.Cut(r.Command, " --within ")
+	command, _, _ := strings.Cut(line, " --within ")
 	return fmt.Sprintf("%s --within %.0fm", command, within.Minutes())
 }
 
 // CancelStepOf is the label of the step at which a customer cancelled, "" if there is none.
-func (r *Record) CancelStepOf(customer string) string {
+func CancelStepOf(r *Record, customer string) string {
 	c, _ := r.CancelOf(customer)
 	_, label, _ := strings.Cut(c.Step, " ") // before or after
 	return label

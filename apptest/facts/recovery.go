@@ -26,7 +26,7 @@ func (r *Record) Touched() (Attempt, bool) {
 
 // brokenUntil is the instant after which an order shows whether the application has recovered. A flood, and a rule
 // that stays at the mail server, have no end: they count from their first effect.
-func (r *Record) brokenUntil() int64 {
+func brokenUntil(r *Record) int64 {
 	if r.Flood != nil {
 		return r.Flood.From
 	}
@@ -40,7 +40,7 @@ func (r *Record) brokenUntil() int64 {
 // ordersAfterFault leaves out those that cause no email anyway.
 func (m *Model) ordersAfterFault(r *Record) []record.Order {
 	byAddress := slices.ContainsFunc(r.Orders, func(o record.Order) bool { return m.IsCustomer(o.Email) })
-	since := r.brokenUntil()
+	since := brokenUntil(r)
 	return Filter(r.Orders, func(o record.Order) bool {
 		return o.From > since && o.To != 0 && !r.Refuses(o.Email) && (m.IsCustomer(o.Email) || !byAddress)
 	})

@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"fmt"
 	"slices"
 
 	"mailproof/apptest/application"
@@ -30,9 +29,9 @@ func (r *Record) Returned(customer string) bool {
 
 // NumberFor is $N for the next try to open an email. One that follows a customer's second order may be
 // for either, so the tries take turns.
-func (r *Record) NumberFor(a Attempt) int {
-	tries := slices.DeleteFunc(slices.Clone(r.Opens), func(o record.Open) bool { return o.Row != a.ID })
-	if p, _ := LastRepeat(r.Repeats, RecipientOf(a), a.From); p.InPlaceOf != "" && len(tries)%2 == 0 {
+func NumberFor(repeats []record.Repeat, opens []record.Open, a Attempt) int {
+	tries := slices.DeleteFunc(slices.Clone(opens), func(o record.Open) bool { return o.Row != a.ID })
+	if p, _ := LastRepeat(repeats, RecipientOf(a), a.From); p.InPlaceOf != "" && len(tries)%2 == 0 {
 		return application.Number(p.InPlaceOf)
 	}
 	return application.Number(RecipientOf(a))
@@ -70,13 +69,7 @@ func (r *Record) Hung() int {
 	return len(Filter(r.Orders, func(o record.Order) bool { return o.Hung })) + len(Filter(r.Repeats, func(p record.Repeat) bool { return p.Hung }))
 }
 
-// Repeated is the witness of a fault in which customers order twice.
-func (r *Record) Repeated() string {
-	refused := slices.DeleteFunc(slices.Clone(r.Repeats), func(p record.Repeat) bool { return p.Failed == "" })
-	return fmt.Sprintf("second requests: %d, of which the application refused %d", len(r.Repeats), len(refused))
-}
-
 // RecoveredOrders counts the failed orders that succeeded when they were sent again.
-func (r *Record) RecoveredOrders() int {
+func RecoveredOrders(r *Record) int {
 	return len(slices.DeleteFunc(slices.Clone(r.Orders), func(o record.Order) bool { return o.Failed == "" || !r.confirmed(o) }))
 }

@@ -146,7 +146,7 @@ func (r *Run) Emptied(e *Email) bool {
 	_, ordered := r.Promises[e.Recipient]
 	customer := ordered || r.GetsOwnEmails(e.Recipient)
 	empty := slices.ContainsFunc(e.Copies, func(a Attempt) bool { return r.Contents[a.ID].Shape == noText })
-	return customer && empty && r.needsText(e.Shape)
+	return customer && empty && needsText(r.Texts, r.Kinds, e.Shape)
 }
 
 // References is empty unless a single order got an email.

@@ -12,7 +12,7 @@ import (
 
 // withUnreadReplies returns a record in which these attempts have PeerGone, and for the ID of each the event that
 // had ended its sender.
-func (r *Record) withUnreadReplies() (*Record, map[int64]Event) {
+func withUnreadReplies(r *Record) (*Record, map[int64]Event) {
 	events := eventsOf(r.Events)
 	if len(r.Connections) == 0 || !slices.ContainsFunc(events, Event.Ends) {
 		return r, nil
@@ -21,7 +21,7 @@ func (r *Record) withUnreadReplies() (*Record, map[int64]Event) {
 	corrected.Rows = slices.Clone(r.Rows)
 	ends := map[int64]Event{}
 	for i, a := range r.Rows {
-		if end, ok := r.endBeforeReply(a, events); ok {
+		if end, ok := endBeforeReply(r, a, events); ok {
 			corrected.Rows[i].PeerGone = true
 			ends[a.ID] = end
 		}
@@ -30,7 +30,7 @@ func (r *Record) withUnreadReplies() (*Record, map[int64]Event) {
 }
 
 // endBeforeReply returns the event that had ended the sender of an attempt when its reply was written.
-func (r *Record) endBeforeReply(a Attempt, events []Event) (Event, bool) {
+func endBeforeReply(r *Record, a Attempt, events []Event) (Event, bool) {
 	c, known := r.ConnectionOf(a)
 	overConnection := known && !c.Command
 	if !overConnection || a.To == 0 || r.WentOn(a) {
@@ -47,7 +47,7 @@ func (r *Record) endBeforeReply(a Attempt, events []Event) (Event, bool) {
 			}
 		case e.Process != c.Process, e.At > a.To, e.Kind == Terminated: // after SIGTERM, it may still read replies
 		default:
-			return e, belongsToLife(opened, e, events) && !r.sentSince(a, e.At)
+			return e, belongsToLife(opened, e, events) && !sentSince(r.Rows, a, e.At)
 		}
 	}
 	return Event{}, false
@@ -72,8 +72,8 @@ func belongsToLife(opened int64, end Event, events []Event) bool {
 
 // sentSince reports whether the connection of an attempt has carried an earlier one since an instant. Then its sender
 // was alive: only another child of its process was killed.
-func (r *Record) sentSince(a Attempt, since int64) bool {
-	return slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From > since && b.To <= a.From })
+func sentSince(rows []Attempt, a Attempt, since int64) bool {
+	return slices.ContainsFunc(rows, func(b Attempt) bool { return b.Session == a.Session && b.From > since && b.To <= a.From })
 }
 
 // ReadAfterEnd reports whether the fake saw an attempt only after its sender had gone.

@@ -136,27 +136,27 @@ func textsOf(runs []record.Record) texts {
 
 // needsText reports whether an email with this subject is wrong without a text. It is not if such emails have
 // none without a fault. If the subject is new, it is not if any email has none.
-func (m *Model) needsText(subject string) bool {
+func needsText(usual texts, kinds []Kind, subject string) bool {
 	if subject == "" {
 		return true
 	}
-	seen := m.Texts[subject]
+	seen := usual[subject]
 	if seen == nil { // a name or a random word is in the subject
-		for other, texts := range m.Texts {
-			if shareKind(m.Kinds, subject, other) {
+		for other, texts := range usual {
+			if shareKind(kinds, subject, other) {
 				seen = append(seen, texts...)
 			}
 		}
 	}
 	if seen == nil {
-		seen = slices.Concat(slices.Collect(maps.Values(m.Texts))...)
+		seen = slices.Concat(slices.Collect(maps.Values(usual))...)
 	}
 	return seen != nil && !slices.Contains(seen, noText)
 }
 
 // ExampleOf returns the first subject of a kind that was seen without a fault.
-func (m *Model) ExampleOf(k Kind) string {
-	for _, r := range m.FaultFreeRuns {
+func ExampleOf(faultFree []*Record, k Kind) string {
+	for _, r := range faultFree {
 		if a, ok := Find(r.Rows, func(a Attempt) bool { return a.Stored && k.Fits(Shape(a.Subject)) }); ok {
 			return strings.TrimSpace(a.Subject)
 		}

@@ -89,7 +89,7 @@ func notKilled(m *facts.Model, records []Record) string {
 // learnedNotes say what was learned that a user might not expect.
 func learnedNotes(m *facts.Model, l Learned, usual result.Fault) (notes []string) {
 	subjects := func(kinds []facts.Kind) string {
-		all := facts.Map(kinds, func(k facts.Kind) string { return fmt.Sprintf("%q", m.ExampleOf(k)) })
+		all := facts.Map(kinds, func(k facts.Kind) string { return fmt.Sprintf("%q", facts.ExampleOf(m.FaultFreeRuns, k)) })
 		return Some(slices.Compact(slices.Sorted(slices.Values(all))))
 	}
 	listed := maps.Clone(m.IsStaff)

@@ -50,7 +50,7 @@ func TestOneCustomerOfEachKindOrdersAlone(t *testing.T) {
 		"an attachment":     {[]int{18, 19}, func(l *letter) { l.files = []string{"visa|x"}[:l.n%2] }},
 	} {
 		l, _ := tellWithSingle(1, c.change)
-		require.Equal(t, c.want, facts.ModelOf(l).AloneCustomers(), name)
+		require.Equal(t, c.want, facts.AloneCustomers(facts.ModelOf(l).AloneEmails), name)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestKindsThatWereNotComparedAreListedAsNotTested(t *testing.T) {
 	l, _ := tellWithSingle(1, func(l *letter) {
 		l.subject = either(l.n == 3, "Votre commande", "Your order from "+firstNames[1+l.n%5])
 	})
-	require.Contains(t, facts.ModelOf(l).AloneCustomers(), 3, "the kind that differs most comes first")
+	require.Contains(t, facts.AloneCustomers(facts.ModelOf(l).AloneEmails), 3, "the kind that differs most comes first")
 	require.Regexp(t, `customers 16, 15 depend.*at most 4`, fmt.Sprint(Conclude(l, nil).NotTested))
 
 	l, _ = tellWithSingle(1, keepsFirstGreeting(4))

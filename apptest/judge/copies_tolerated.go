@@ -86,7 +86,7 @@ func (j *judgement) describeTolerated(first, second facts.Attempt) toleratedCopy
 func (j *judgement) stepsAfterSend(broken facts.Case) string {
 	var steps []string
 	for _, other := range j.beside {
-		steps = union(steps, other.StepsAfterSend(broken.Label)...)
+		steps = union(steps, facts.StepsAfterSend(other.Breaks, broken.Label)...)
 	}
 	if len(steps) == 0 {
 		return ""

@@ -40,7 +40,7 @@ func addStepRows(res *result.Application, records []Record) []string {
 		}
 	}
 	for _, r := range facts.RecordsOf(records) {
-		untested = slices.Concat(untested, addStatementRows(res, r), r.UncancelledSteps(), r.CommitsNotOvertaken())
+		untested = slices.Concat(untested, addStatementRows(res, r), facts.UncancelledSteps(r.Breaks, r.Fault), facts.CommitsNotOvertaken(r))
 	}
 	return describeGaps(untested, records)
 }

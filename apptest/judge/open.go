@@ -50,7 +50,7 @@ var openExemptions = exemptions[failure]{
 
 func failures(r *facts.Run) (all []failure) {
 	uses := facts.Uses(r)
-	known := slices.Concat(r.Opened.Lifetimes, r.Survived(uses), r.Lifetimes)
+	known := slices.Concat(r.Opened.Lifetimes, facts.Survived(r.Record, uses), r.Lifetimes)
 	for _, u := range uses {
 		if u.Failed() && r.Opened.IsUsable(u.Name()) {
 			f := failure{Use: u, Ages: facts.AgesOf(r, u), lifetime: r.Opened.LifetimeOf(u.Name(), known)}

@@ -25,9 +25,9 @@ func extentOf(r *facts.Run, found []finding) string {
 	case 0:
 		return whichOrders(r, found)
 	case len(found):
-		return fmt.Sprintf("Only %s could be compared; others may be affected.", nameCustomers(r.AloneCustomers()))
+		return fmt.Sprintf("Only %s could be compared; others may be affected.", nameCustomers(facts.AloneCustomers(r.AloneEmails)))
 	}
-	return fmt.Sprintf("%s Some values could be compared only for %s.", whichOrders(r, found), nameCustomers(r.AloneCustomers()))
+	return fmt.Sprintf("%s Some values could be compared only for %s.", whichOrders(r, found), nameCustomers(facts.AloneCustomers(r.AloneEmails)))
 }
 
 func isSampled(f finding) bool { return f.sampled }

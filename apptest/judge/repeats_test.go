@@ -168,7 +168,7 @@ func TestOnlyTheSecondEmailOfAReturningCustomerMustWork(t *testing.T) {
 			s.comeBack("")
 			s.Rows[1].Stored = false
 			second := s.send(customer(1), "Order 2", "Thank you for order 2")
-			require.Equal(t, 2, (*facts.Record)(&s.Record).NumberFor(*second))
+			require.Equal(t, 2, facts.NumberFor((*facts.Record)(&s.Record).Repeats, (*facts.Record)(&s.Record).Opens, *second))
 			s.open(second, failed)
 		}))
 		require.Equal(t, want, fixture.Counts(Judge(l, r)))

@@ -218,7 +218,7 @@ func (j *judgement) addWait(f *result.Fault) {
 		say(fmt.Sprintf("the workload had not ended after %s and was killed: emails that it had not ordered yet count as lost", r.CutOff.Round(time.Second)))
 	}
 	if longer {
-		f.LongerCommand = r.CommandWithin(max(10*time.Minute, 5*j.Within, j.withinForRetries()))
+		f.LongerCommand = facts.CommandWithin(r.Command, max(10*time.Minute, 5*j.Within, j.withinForRetries()))
 	}
 }
 
@@ -267,9 +267,9 @@ func (j *judgement) notes(f result.Fault) (notes []string) {
 	note(differ > 0 && f.Unexpected == 0, "%s had a text that was not seen without a fault. mailproof cannot tell whether it is right.", Emails(differ))
 	usualOrders := j.usualOrders()
 	note(r.Skipped == "" && len(r.Orders) > 0 && len(r.Orders) < usualOrders, "Only %d of the usual %d orders were placed in this run.", len(r.Orders), usualOrders)
-	note(r.RecoveredOrders() > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", r.RecoveredOrders(), len(r.Orders))
-	note(f.OrdersFailed > r.RecoveredOrders() && !r.FaultFree(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
-		f.OrdersFailed-r.RecoveredOrders(), len(r.Orders), theirs)
+	note(facts.RecoveredOrders(r.Record) > 0, "%d of %d orders failed, and succeeded when they were sent again, so their emails must arrive once.", facts.RecoveredOrders(r.Record), len(r.Orders))
+	note(f.OrdersFailed > facts.RecoveredOrders(r.Record) && !r.FaultFree(), "%d of %d orders failed while the fault lasted, or after it. Their customers got no promise, so %s.",
+		f.OrdersFailed-facts.RecoveredOrders(r.Record), len(r.Orders), theirs)
 	if d := r.Dead; d != nil {
 		_, slow, _ := facts.DeadProgress(r)
 		untried := cmp.Or(d.Untried, either(slow && missing > 0, "the application was still working through them", ""))

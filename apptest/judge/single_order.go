@@ -55,7 +55,7 @@ func uncomparedKinds(m *facts.Model, l Learned) string {
 		return ""
 	}
 	why := fmt.Sprintf("at most %d customers order alone", facts.MaxSingleOrders)
-	if len(m.AloneCustomers()) <= len(l.OthersAlone) {
+	if len(facts.AloneCustomers(m.AloneEmails)) <= len(l.OthersAlone) {
 		failed, _ := facts.Find(l.OthersAlone, func(r Record) bool { return r.Skipped != "" })
 		why = cmp.Or(failed.Skipped, "a single order got no email in time")
 	}

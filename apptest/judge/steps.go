@@ -121,9 +121,9 @@ func commandFor(r *facts.Run, f finding) string {
 		return ""
 	}
 	if p, ok := r.CaseOf(f.mail.Recipient); ok {
-		return r.CommandAtStep(p.Label)
+		return facts.CommandAtStep(r.Command, p.Label)
 	}
-	return r.CommandAtStep(r.CancelStepOf(f.mail.Recipient))
+	return facts.CommandAtStep(r.Command, facts.CancelStepOf(r.Record, f.mail.Recipient))
 }
 
 // caseResults are the run's cells of the crash table.

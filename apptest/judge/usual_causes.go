@@ -60,7 +60,7 @@ func (j *judgement) followsOtherFailures(f finding) bool {
 // followsLostStepReply reports whether an email is missing, for no proved cause, after the reply to one of its steps was lost.
 func (j *judgement) followsLostStepReply(f finding) bool {
 	unprovedLoss := f.mail != nil && f.mail.What == result.MailNotArrived && len(f.shown().usual) > 0
-	if !unprovedLoss || !j.LosesStepReplies() {
+	if !unprovedLoss || !facts.LosesStepReplies(j.Fault) {
 		return false
 	}
 	_, met := j.CaseOf(f.mail.Recipient)

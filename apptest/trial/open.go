@@ -163,7 +163,7 @@ func (op *opener) rawMail(a ledger.Attempt) ([]byte, bool) {
 func (op *opener) customerOf(r *facts.Record, a ledger.Attempt) map[string]string {
 	if n := application.Number(facts.RecipientOf(a)); n > 0 && len(r.Orders) > 0 {
 		variables := op.plan.File.CustomerVariables(n)
-		variables["N"] = strconv.Itoa(r.NumberFor(a))
+		variables["N"] = strconv.Itoa(facts.NumberFor(r.Repeats, r.Opens, a))
 		return variables
 	}
 	return map[string]string{"N": "", "EMAIL": a.Recipient, "PHONE": ""}

@@ -3,6 +3,7 @@ package trial
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"sync"
@@ -87,7 +88,7 @@ func (re *repeater) orderTwice(ctx context.Context, f *Fault, armed <-chan error
 		return err
 	}
 	r := re.rec.snapshot()
-	if re.effect.witness = r.Repeated(); len(r.Repeats) == 0 {
+	if re.effect.witness = repeatWitness(r.Repeats); len(r.Repeats) == 0 {
 		re.effect.skipped = faults.Skipped("too few orders have succeeded to repeat one; raise orders")
 	} else if f.Name == customerReturns && !slices.ContainsFunc(r.Repeats, r.Owes) {
 		re.effect.skipped = faults.Skipped("the application refused each order of a returning customer. The first: " + r.Repeats[0].Failed)
@@ -203,4 +204,10 @@ func (re *repeater) retryFailed(ctx context.Context) error {
 		}
 	}
 	return re.clock.passDelay(ctx)
+}
+
+// repeatWitness is the witness of a fault in which customers order twice.
+func repeatWitness(repeats []record.Repeat) string {
+	refused := slices.DeleteFunc(slices.Clone(repeats), func(p record.Repeat) bool { return p.Failed == "" })
+	return fmt.Sprintf("second requests: %d, of which the application refused %d", len(repeats), len(refused))
 }
