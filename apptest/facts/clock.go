@@ -63,21 +63,3 @@ func LateByStep(r *Run) bool {
 
 // LongOutage is the fault in which the clock moves while the mail server is away.
 const LongOutage = "long-outage"
-
-// RemindersWithin returns those that a customer gets without a fault when the clock moves so far. It is empty
-// with open, because they may depend on when an email was used.
-func (m *Model) RemindersWithin(customer string, ahead time.Duration) []Attempt {
-	usual, known := m.FaultFreeRuns[len(m.FaultFreeRuns)-1], m.Delay == 0 && !m.Open && m.IsCustomer(customer)
-	_, later := usual.split()
-	return Filter(later, func(a Attempt) bool {
-		received := a.Stored && RecipientOf(a) == customer
-		return known && received && usual.ClockAhead(a.From) <= ahead
-	})
-}
-
-// WithOutage returns the model of a file that sets this outage.
-func (m *Model) WithOutage(length time.Duration) *Model {
-	strict := *m
-	strict.Outage = length
-	return &strict
-}

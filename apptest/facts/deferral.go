@@ -12,11 +12,6 @@ const AccountRejected = faults.AccountRejected
 // minCircles is how often in a row a sender must try a deferred address to show that it gets to no other.
 const minCircles = 3
 
-// Defers reports whether the mail server gives a recipient 450 until the other emails have arrived.
-func (r *Record) Defers(recipient string) bool {
-	return r.Deferral != nil && r.Deferral.Recipient == recipient
-}
-
 // CirclesAtDeferral reports whether the deferred address was tried again and again since any other email first arrived.
 func CirclesAtDeferral(r *Run) bool {
 	var progress int64

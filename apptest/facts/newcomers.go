@@ -64,22 +64,6 @@ func commonTo(all []Promise) Promise {
 	return common
 }
 
-// KnowsNewcomers reports whether the fault-free runs show which emails a further customer gets.
-func (m *Model) KnowsNewcomers() bool { return len(m.newcomers.owed) > 0 }
-
-func (m *Model) isNewcomer(address string) bool {
-	numbered := CustomerNumber(address) > m.newcomers.after && strings.HasSuffix(address, m.newcomers.domain)
-	return m.KnowsNewcomers() && numbered && m.Usual[address] == nil
-}
-
-// UsualOf returns the emails that a customer gets without a fault, nil for anybody else.
-func (m *Model) UsualOf(address string) []Promise {
-	if !m.isNewcomer(address) {
-		return m.Usual[address]
-	}
-	return Map(m.newcomers.owed, func(p Promise) Promise { p.Recipient = address; return p })
-}
-
 // UnprovenCustomers returns the last orders of a run, if they are by newcomers to whom nothing was sent. The
 // application may not have these customers, or may have sold out.
 func (m *Model) UnprovenCustomers(r *Record) []record.Order {
@@ -91,9 +75,6 @@ func (m *Model) UnprovenCustomers(r *Record) []record.Order {
 	}
 	return Filter(r.Orders, func(o record.Order) bool { return m.isNewcomer(o.Email) && CustomerNumber(o.Email) > last })
 }
-
-// BehindDead reports whether a customer has ordered after many dead addresses.
-func (r *Record) BehindDead(customer string) bool { return r.Dead != nil && r.Dead.Good == customer }
 
 // DeadProgress is when the application last got on with the dead addresses before the good one had its emails, 0 without
 // any. Three attempts for each count, for three minutes. It is slow if it got on later, and circles if it only repeated some.

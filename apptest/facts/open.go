@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/apptest/application"
 	"mailproof/apptest/record"
 )
 
@@ -364,23 +363,4 @@ func MeasuredLifetimes(r *Run) []record.Lifetime {
 		}
 	}
 	return all
-}
-
-// LastBreak is when a process or a service was last broken before an instant, 0 if none was.
-func (r *Record) LastBreak(before int64) (at int64) {
-	for _, e := range r.Events {
-		if e.At < before && Healthy([]application.Event{e}, e.At, before) == 0 {
-			at = max(at, e.At)
-		}
-	}
-	for _, c := range r.injectedCases() {
-		at = max(at, c.From)
-	}
-	return at
-}
-
-// OpensAgain reports whether an email has worked since the last break before an instant, if there was one.
-func (r *Record) OpensAgain(before int64) bool {
-	broken := r.LastBreak(before)
-	return broken == 0 || slices.ContainsFunc(r.Opens, func(o record.Open) bool { return worked(o) && o.From > broken })
 }

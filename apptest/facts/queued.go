@@ -40,19 +40,6 @@ type Retry struct {
 	InBroker bool // the broker delays it, on its own clock
 }
 
-// aheadOfSender is [Record.ClockAhead], if the application may follow the steps.
-func (r *Record) aheadOfSender(at int64) time.Duration {
-	if !r.ClockMayFollow() {
-		return 0
-	}
-	return r.ClockAhead(at)
-}
-
-// delayOf is how long after its write a job is due, 0 if it does not show that.
-func (r *Record) delayOf(j joblog.Job) time.Duration {
-	return cmp.Or(j.TTL, max(0, j.Due-r.aheadOfSender(j.At)).Round(time.Second))
-}
-
 // Queues finds the retries of emails among the jobs that a run has written.
 type Queues struct {
 	rec        *Record

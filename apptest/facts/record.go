@@ -17,6 +17,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/faults"
+	"mailproof/apptest/joblog"
 	"mailproof/apptest/record"
 )
 
@@ -224,4 +225,93 @@ func (r *Record) ExpectLists(customer string) bool {
 // lists reports whether expect has printed such a line, last or at another time.
 func (r *Record) lists(is func(record.Line) bool) bool {
 	return slices.ContainsFunc(r.Listed, is) || slices.ContainsFunc(r.Unlisted, is)
+}
+
+// Defers reports whether the mail server gives a recipient 450 until the other emails have arrived.
+func (r *Record) Defers(recipient string) bool {
+	return r.Deferral != nil && r.Deferral.Recipient == recipient
+}
+
+// BehindDead reports whether a customer has ordered after many dead addresses.
+func (r *Record) BehindDead(customer string) bool { return r.Dead != nil && r.Dead.Good == customer }
+
+// Touched returns the first attempt that a rule of the mail server has affected.
+func (r *Record) Touched() (Attempt, bool) {
+	return Find(slices.SortedStableFunc(slices.Values(r.Rows), ByTime), func(a Attempt) bool { return a.Fault != "" })
+}
+
+// ConnectionOf returns that of an attempt, if the record has it.
+func (r *Record) ConnectionOf(a Attempt) (Connection, bool) {
+	return Find(r.Connections, func(c Connection) bool { return c.Session == a.Session && len(c.Lines) > 0 })
+}
+
+// WentOn reports whether the sender of an attempt has used its connection afterwards.
+func (r *Record) WentOn(a Attempt) bool {
+	return slices.Contains(r.Quit, a.Session) || slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From >= a.To })
+}
+
+// LastBreak is when a process or a service was last broken before an instant, 0 if none was.
+func (r *Record) LastBreak(before int64) (at int64) {
+	for _, e := range r.Events {
+		if e.At < before && Healthy([]application.Event{e}, e.At, before) == 0 {
+			at = max(at, e.At)
+		}
+	}
+	for _, c := range r.injectedCases() {
+		at = max(at, c.From)
+	}
+	return at
+}
+
+// OpensAgain reports whether an email has worked since the last break before an instant, if there was one.
+func (r *Record) OpensAgain(before int64) bool {
+	broken := r.LastBreak(before)
+	return broken == 0 || slices.ContainsFunc(r.Opens, func(o record.Open) bool { return worked(o) && o.From > broken })
+}
+
+// aheadOfSender is [Record.ClockAhead], if the application may follow the steps.
+func (r *Record) aheadOfSender(at int64) time.Duration {
+	if !r.ClockMayFollow() {
+		return 0
+	}
+	return r.ClockAhead(at)
+}
+
+// delayOf is how long after its write a job is due, 0 if it does not show that.
+func (r *Record) delayOf(j joblog.Job) time.Duration {
+	return cmp.Or(j.TTL, max(0, j.Due-r.aheadOfSender(j.At)).Round(time.Second))
+}
+
+// Unswept is a run without a fault, but without what moving the clock has caused by the way.
+func (r Record) Unswept() *Record {
+	r.Rows, _ = r.split()
+	r.Steps = slices.DeleteFunc(slices.Clone(r.Steps), func(s record.Step) bool { return r.Swept > 0 && s.At >= r.Swept })
+	return &r
+}
+
+// split separates the awaited attempts of a run without a fault from reminders. If the clock was moved
+// for some missing emails, those are awaited that expect names, or that others had got before.
+func (r *Record) split() (awaited, later []Attempt) {
+	before, kinds := map[string][]string{}, []Kind(nil)
+	for _, a := range r.Rows {
+		if a.Stored && r.ClockAhead(a.From) == 0 {
+			before[RecipientOf(a)], kinds = append(before[RecipientOf(a)], a.Subject), append(kinds, Kind(Shape(a.Subject)))
+		}
+	}
+	kinds = append(kinds, families(before)...)
+	followsOpen := followsOpen(r)
+	for _, a := range r.Rows {
+		own := Shape(a.Subject)
+		switch {
+		case followsOpen(a):
+		case r.Swept > 0 && a.From > r.Swept:
+			later = append(later, a)
+		case r.ClockAhead(a.From) == 0, len(before) < Several && before[RecipientOf(a)] == nil, slices.Contains(r.Listed, record.Line{Recipient: RecipientOf(a), Name: a.Subject}),
+			FitsAny(kinds, own) && !slices.ContainsFunc(before[RecipientOf(a)], func(s string) bool { return Shape(s) == own }):
+			awaited = append(awaited, a)
+		default:
+			later = append(later, a)
+		}
+	}
+	return awaited, later
 }

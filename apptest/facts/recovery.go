@@ -8,22 +8,6 @@ import (
 	"mailproof/apptest/record"
 )
 
-// WithBackoff returns the model for a run with this [record.Record.Backoff].
-func (m *Model) WithBackoff(backoff time.Duration) *Model {
-	if backoff == m.backoff {
-		return m
-	}
-	extended := *m
-	extended.Within += backoff - m.backoff
-	extended.backoff = backoff
-	return &extended
-}
-
-// Touched returns the first attempt that a rule of the mail server has affected.
-func (r *Record) Touched() (Attempt, bool) {
-	return Find(slices.SortedStableFunc(slices.Values(r.Rows), ByTime), func(a Attempt) bool { return a.Fault != "" })
-}
-
 // brokenUntil is the instant after which an order shows whether the application has recovered. A flood, and a rule
 // that stays at the mail server, have no end: they count from their first effect.
 func brokenUntil(r *Record) int64 {

@@ -47,16 +47,6 @@ func resends(p record.Repeat, customer string) bool { return p.Email == customer
 // unconfirmed reports whether each try of an order has failed, and not because its address is refused.
 func (r *Record) unconfirmed(o record.Order) bool { return !r.confirmed(o) && !r.Refuses(o.Email) }
 
-// Unconfirmed lists the customers who have a reason to send their order again.
-func (m *Model) Unconfirmed(r *Record) (customers []string) {
-	for _, o := range r.Orders {
-		if _, cancelled := r.CancelOf(o.Email); r.unconfirmed(o) && !cancelled && m.IsCustomer(o.Email) {
-			customers = append(customers, o.Email)
-		}
-	}
-	return customers
-}
-
 // Owes reports whether the application has taken the order of a returning customer: it succeeded, or it failed
 // because the provider refused its email.
 func (r *Record) Owes(p record.Repeat) bool {

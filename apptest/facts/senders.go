@@ -35,11 +35,6 @@ func (s Sender) String() string {
 	return text
 }
 
-// ConnectionOf returns that of an attempt, if the record has it.
-func (r *Record) ConnectionOf(a Attempt) (Connection, bool) {
-	return Find(r.Connections, func(c Connection) bool { return c.Session == a.Session && len(c.Lines) > 0 })
-}
-
 // ConnectionNumber counts the connections of one server from 1.
 func ConnectionNumber(c Connection) int64 { return c.Session % application.APISessions }
 

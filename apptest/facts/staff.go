@@ -93,11 +93,6 @@ func (m *Model) findUnpromised(first, second map[string][]*Email) {
 	}
 }
 
-// KnownBySubject reports whether an unpromised email stays the same one if its links or numbers change.
-func (m *Model) KnownBySubject(e *Email) bool {
-	return slices.Contains(m.fixedSubjects[e.Recipient], e.Subject)
-}
-
 // Unpromised lists the emails that no order has promised: to staff, to other people of an order, and in bulk.
 func Unpromised(r *Run) []*Email {
 	return slices.Concat(Filter(r.Others, func(e *Email) bool { return !r.IsCustomer(e.Recipient) }), r.bulk)

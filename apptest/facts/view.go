@@ -1,30 +1,11 @@
 package facts
 
 import (
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"mailproof/apptest/record"
 )
-
-// Served is when the last of a customer's usual emails had arrived, 0 if one has not.
-func (m *Model) Served(rows []Attempt, address string) (at int64) {
-	own := Filter(rows, func(a Attempt) bool { return a.Stored && strings.EqualFold(a.Recipient, address) })
-	for _, p := range Filter(m.promisesTo(address, false), required) {
-		i := slices.IndexFunc(own, func(a Attempt) bool { return Shape(a.Subject) == Shape(p.Subject) })
-		if i < 0 {
-			i = slices.IndexFunc(own, func(a Attempt) bool { return p.kind.Fits(Shape(a.Subject)) || FitsAny(m.Kinds, Shape(a.Subject)) })
-		}
-		if i < 0 {
-			return 0
-		}
-		at = max(at, own[i].StoredAt)
-		own = slices.Delete(own, i, i+1)
-	}
-	return at
-}
 
 // View is the state of a run. Its instants are those of the ledger.
 type View struct {
@@ -145,11 +126,6 @@ func doubtAbout(r *Run, d Delivery) Doubt {
 	return Sure
 }
 
-// WentOn reports whether the sender of an attempt has used its connection afterwards.
-func (r *Record) WentOn(a Attempt) bool {
-	return slices.Contains(r.Quit, a.Session) || slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From >= a.To })
-}
-
 // View is the state of a run with a fault.
 func (m *Model) View(r *Record) View { return viewOf(m.Read(r)) }
 
@@ -165,28 +141,6 @@ func (m *Model) LearningView(r *Record, earlier []record.Record) View {
 	}
 	return v
 }
-
-// CountMissing counts the promised emails that have not arrived as promised.
-func (m *Model) CountMissing(r *Record) int { return m.Read(r).Outstanding() }
-
-// Arrivals returns the first copy of each promised email, by time.
-func (m *Model) Arrivals(r *Record) []Attempt {
-	due := Filter(m.Read(r).Arrived(), func(d Delivery) bool { return !d.Optional })
-	first := Map(due, func(d Delivery) Attempt { return d.Copies[0] })
-	slices.SortFunc(first, ByTime)
-	return first
-}
-
-// IsCustomer reports whether an address gets emails of its own without a fault.
-func (m *Model) IsCustomer(address string) bool {
-	return m.Usual[address] != nil || m.isNewcomer(address)
-}
-
-// Due counts the emails that an order promises to a customer.
-func (m *Model) Due(address string) int { return len(Filter(m.promisesTo(address, false), required)) }
-
-// Staff lists the recipients that are no customers.
-func (m *Model) Staff() []string { return slices.Sorted(maps.Keys(m.IsStaff)) }
 
 // addRetries tells the runner about those of the missing emails.
 func addRetries(r *Run, v *View) {
