@@ -42,7 +42,7 @@ func inProcess(c Config) *scheduler {
 }
 
 // RunJobs is [Run] with faults side by side. Each job is a copy of this program with the same
-// arguments, and has a network and services of its own: see [IsJob].
+// arguments, and has a network and services of its own: see [parallel.IsJob].
 func RunJobs(ctx context.Context, c Config, jobs Jobs) (result.Application, error) {
 	return inJobs(c, jobs).run(ctx)
 }
@@ -146,7 +146,8 @@ func (s *scheduler) run(ctx context.Context) (res result.Application, err error)
 	}
 	res = s.conclude(chosen)
 	if ctx.Err() != nil {
-		res.Verdict, err = verify.Worse(res.Verdict, verify.Undecided), context.Cause(ctx)
+		res.Verdict = verify.Worse(res.Verdict, verify.Undecided)
+		err = context.Cause(ctx)
 	}
 	return res, err
 }

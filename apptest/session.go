@@ -118,7 +118,8 @@ func (s *Session) Run(ctx context.Context, plan record.Schedule, dir string) (Tr
 		s.machine.RLock()
 		a := s.attempt(ctx, &s.beside, plan, name)
 		s.machine.RUnlock()
-		if why = s.scheduler.doubted(a); why == "" {
+		why = s.scheduler.doubted(a)
+		if why == "" {
 			return s.tried(a.outcome.Record, ""), nil
 		}
 		missed = s.scheduler.missedIn(a)
@@ -183,7 +184,8 @@ func (s *Session) tried(r record.Record, alone string) Tried {
 
 // Keep moves the evidence of a run into a folder of this name, where [Check] finds it. command repeats the run.
 func (s *Session) Keep(t *Tried, name, command string) error {
-	dir, r := filepath.Join(s.scheduler.Dir, name), &t.record
+	dir := filepath.Join(s.scheduler.Dir, name)
+	r := &t.record
 	if r.Fault != name {
 		if err := errors.Join(os.RemoveAll(dir), os.Rename(filepath.Join(s.scheduler.Dir, r.Fault), dir)); err != nil {
 			return err

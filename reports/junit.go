@@ -19,7 +19,8 @@ func junitReport(s summary.Run) ([]byte, error) {
 		if !seen {
 			i = len(suites)
 			index[sc.Name] = i
-			suites, seconds = append(suites, junit.Suite{Name: sc.Name}), append(seconds, 0)
+			suites = append(suites, junit.Suite{Name: sc.Name})
+			seconds = append(seconds, 0)
 		}
 		suites[i].Add(junit.Case{
 			Name: sc.Name + "/" + sc.Policy, Class: "mailproof." + sc.Name, Time: junit.Time(sc.Seconds), Out: visible.Text(FirstRun(sc)),

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/prometheus/procfs"
-
 	"mailproof/apptest/wire"
 	"mailproof/harness/evidence"
 )
@@ -60,6 +58,25 @@ func (a *ActivityMonitor) Start() {
 	}
 }
 
+// Activities has one for each process, and none before [ActivityMonitor.Start].
+func (a *ActivityMonitor) Activities() (all []Activity) {
+	log := a.log.Load()
+	if log == nil {
+		return nil
+	}
+	wakeups := a.supervisor.wakeupsByProcess()
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	for _, p := range a.supervisor.Processes() {
+		life := p.current()
+		all = append(all, Activity{
+			Process: p.name, From: log.from, Requests: slices.Clone(log.requests[p.name]), Proxied: a.proxies != nil,
+			Running: life != nil && life.Running(), Asleep: wakeups[p.name] != 0 && wakeups[p.name] == log.wakeups[p.name],
+		})
+	}
+	return all
+}
+
 // note does nothing for a nil log.
 func (l *activityLog) note(step wire.Step) {
 	if l == nil {
@@ -81,77 +98,4 @@ func (l *activityLog) note(step wire.Step) {
 	if seen := l.requests[p.name]; len(seen) < maxActivityRequests && !slices.Contains(seen, step.Name) {
 		l.requests[p.name] = append(seen, step.Name)
 	}
-}
-
-// Activities has one for each process, and none before [ActivityMonitor.Start].
-func (a *ActivityMonitor) Activities() (all []Activity) {
-	log := a.log.Load()
-	if log == nil {
-		return nil
-	}
-	wakeups := a.supervisor.wakeupsByProcess()
-	log.mu.Lock()
-	defer log.mu.Unlock()
-	for _, p := range a.supervisor.Processes() {
-		life := p.current()
-		all = append(all, Activity{
-			Process: p.name, From: log.from, Requests: slices.Clone(log.requests[p.name]), Proxied: a.proxies != nil,
-			Running: life != nil && life.Running(), Asleep: wakeups[p.name] != 0 && wakeups[p.name] == log.wakeups[p.name],
-		})
-	}
-	return all
-}
-
-// wakeupsByProcess is [Supervisor.Wakeups] for each process that runs.
-func (s *Supervisor) wakeupsByProcess() map[string]uint64 {
-	all := map[string]uint64{}
-	for _, p := range s.Processes() {
-		if life := p.current(); life != nil && life.Running() {
-			for _, member := range families(life.PID())[life.PID()] {
-				all[p.name] += wakeupsOf(member.PID)
-			}
-		}
-	}
-	return all
-}
-
-func wakeupsOf(pid int) (n uint64) {
-	threads, _ := procfs.AllThreads(pid) // none, if it has ended
-	for _, thread := range threads {
-		if status, err := thread.NewStatus(); err == nil {
-			n += uint64(thread.PID) + status.TotalCtxtSwitches()
-		}
-	}
-	return n
-}
-
-// Wakeups is a number that changes whenever a program of the processes wakes up, starts or ends. One
-// that sleeps has not looked at its clock.
-func (s *Supervisor) Wakeups() (n uint64) {
-	for _, p := range s.programs() {
-		n += wakeupsOf(p.PID)
-	}
-	return n
-}
-
-// programs lists the running processes and their descendants, as far as /proc tells.
-func (s *Supervisor) programs() (found []procfs.Proc) {
-	all, _ := procfs.AllProcs()
-	children, own := map[int][]procfs.Proc{}, map[int]bool{}
-	for _, p := range s.Processes() {
-		if life := p.current(); life != nil && life.Running() {
-			own[life.PID()] = true
-		}
-	}
-	for _, p := range all {
-		if own[p.PID] {
-			found = append(found, p)
-		} else if stat, err := p.Stat(); err == nil {
-			children[stat.PPID] = append(children[stat.PPID], p)
-		}
-	}
-	for i := 0; i < len(found); i++ {
-		found = append(found, children[found[i].PID]...)
-	}
-	return found
 }

@@ -52,7 +52,8 @@ func (pr *Project) open(ctx context.Context) (env map[string]string, address str
 	if !Isolated() {
 		return nil, "", errors.New("compose needs a process with a network of its own")
 	}
-	if pr.folder, err = os.MkdirTemp("", "mailproof-"); err != nil {
+	pr.folder, err = os.MkdirTemp("", "mailproof-")
+	if err != nil {
 		return nil, "", err
 	}
 	name := filepath.Base(pr.folder)
@@ -179,7 +180,8 @@ func (pr *Project) up(ctx context.Context, arguments string) error {
 		program := Program{Again: time.Second}
 		_, _ = fmt.Sscan(line, &id, &name, &program.Run, &program.service, &policy) // an old engine prints no policy
 		// With order, it is known what became of each one, so the container that takes them may be killed too.
-		program.Kill = pr.machine.senders[program.service] || pr.proxies != nil && pr.file.Order != "" && !slices.Contains(pr.machine.Servers(), program.service)
+		mayTakeOrders := pr.proxies != nil && pr.file.Order != "" && !slices.Contains(pr.machine.Servers(), program.service)
+		program.Kill = pr.machine.senders[program.service] || mayTakeOrders
 		program.once = !slices.Contains([]string{"always", "unless-stopped"}, policy)
 		name = strings.TrimPrefix(name, "/"+filepath.Base(pr.folder)+"-") // such as web-1
 		if slices.ContainsFunc(pr.supervisor.Processes(), func(p *Process) bool { return p.name == name }) {

@@ -183,7 +183,8 @@ func (v server) around() string {
 	own := v.container()
 	for _, p := range v.project.supervisor.Processes() {
 		c, ok := p.current().(*container)
-		if !ok || v.project.machine.roles[p.service].protocol == v.protocol && slices.Contains(v.project.machine.Servers(), p.service) {
+		sameKind := v.project.machine.roles[p.service].protocol == v.protocol && slices.Contains(v.project.machine.Servers(), p.service)
+		if !ok || sameKind {
 			continue // itself, a replica, or a pooler with a proxy of its own
 		}
 		if c.talksTo(own.address) || own.talksTo(c.address) {

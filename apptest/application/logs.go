@@ -39,10 +39,12 @@ func (l *Logs) keepWritten() (err error) {
 	paths := slices.Concat(l.changed(), logsIn(l.workspace.runDir()), filesIn(l.workspace.runDir(), func(name string) bool { return !isLog(name) }))
 	for _, path := range paths[:min(len(paths), mostKeptFiles)] {
 		name, inFolder := strings.CutPrefix(path, changes+"/")
-		earlier, to := filepath.Join(l.file.Dir, name), filepath.Join(l.workspace.dir, "written", name)
+		earlier := filepath.Join(l.file.Dir, name)
+		to := filepath.Join(l.workspace.dir, "written", name)
 		if !inFolder {
 			name = strings.TrimPrefix(path, l.workspace.runDir()+"/")
-			earlier, to = "", filepath.Join(l.workspace.keptData(), name)
+			earlier = ""
+			to = filepath.Join(l.workspace.keptData(), name)
 		}
 		n, failed := keep(path, earlier, to, isLog(name))
 		if room, err = room-n, errors.Join(err, failed); room <= 0 {

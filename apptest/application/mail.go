@@ -63,7 +63,8 @@ func (m *Mail) start(host string, seed uint64) error {
 	for _, purpose := range []string{"smtp", "smtps", "api"} {
 		port := 0
 		if m.origin.saves || m.origin.restored {
-			if port, err = m.origin.freePort(purpose); err != nil {
+			port, err = m.origin.freePort(purpose)
+			if err != nil {
 				return err
 			}
 		}
@@ -77,10 +78,12 @@ func (m *Mail) start(host string, seed uint64) error {
 		// All addresses of this network are loopback: 127.0.0.1, ::1, and that of the machine's name.
 		options.More = append(options.More, smtp.Port{Addr: ":" + strconv.Itoa(port), TLS: port == smtpsPort})
 	}
-	if m.SMTP, err = smtp.Start(options); err != nil {
+	m.SMTP, err = smtp.Start(options)
+	if err != nil {
 		return err
 	}
-	if m.Resend, err = resendapi.Start(m.apiOptions(free["api"], seed, authority)); err != nil {
+	m.Resend, err = resendapi.Start(m.apiOptions(free["api"], seed, authority))
+	if err != nil {
 		return err
 	}
 	m.trust, err = authority.Write(m.workspace.certificates)
@@ -123,7 +126,8 @@ func (m *Mail) variables() map[string]string {
 		"FAKE_API_URL": m.Resend.URL,
 	}
 	if !m.file.hasHostNames() { // only then: the SDKs refuse an address together with FIPS or dual-stack
-		v["AWS_ENDPOINT_URL_SES"], v["AWS_ENDPOINT_URL_SESV2"] = m.Resend.URL, m.Resend.URL
+		v["AWS_ENDPOINT_URL_SES"] = m.Resend.URL
+		v["AWS_ENDPOINT_URL_SESV2"] = m.Resend.URL
 	}
 	return v
 }
@@ -158,7 +162,8 @@ func (m *Mail) Ledger() []ledger.Attempt {
 // Shown makes a text message one more message of its customer, which cannot be taken for an email.
 func (m *Mail) Shown(a ledger.Attempt) ledger.Attempt {
 	if a.Transport == "twilio" && a.Recipient != "" {
-		a.Recipient, a.Subject = m.file.Customer(a.Recipient), SMS+a.Subject
+		a.Recipient = m.file.Customer(a.Recipient)
+		a.Subject = SMS + a.Subject
 	}
 	return a
 }

@@ -24,7 +24,8 @@ type origin struct {
 
 // choose decides whether the system is new, is to be saved, or is the copy of a saved one.
 func (o *origin) choose(name string, shared []string) {
-	store, f := &o.machine.Snapshots, o.file
+	store := &o.machine.Snapshots
+	f := o.file
 	o.addresses = snapshot.Addresses{Database: name, Ports: map[string]int{}}
 	asked := !store.Since.IsZero()
 	if f.Prepare == "" || f.PrepareEachRun {
@@ -51,7 +52,8 @@ func (o *origin) choose(name string, shared []string) {
 	}
 	switch {
 	case store.Prepared != nil:
-		o.restored, o.addresses = true, snapshot.Addresses{Database: store.Prepared.Database, Ports: maps.Clone(store.Prepared.Ports)}
+		o.restored = true
+		o.addresses = snapshot.Addresses{Database: store.Prepared.Database, Ports: maps.Clone(store.Prepared.Ports)}
 	case !store.Since.IsZero():
 		o.saves, o.addresses.Database = true, savedDatabase
 	}

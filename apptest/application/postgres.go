@@ -24,7 +24,8 @@ import (
 
 // startPostgres starts a new cluster with one database, and names it in the ways in which clients read it.
 func (s *serviceSet) startPostgres(ctx context.Context, env map[string]string) error {
-	m, database := s.machine, s.origin.addresses.Database
+	m := s.machine
+	database := s.origin.addresses.Database
 	owner, err := runas.User("postgres") // it refuses root
 	if err != nil {
 		return err

@@ -75,7 +75,8 @@ func (pr *preparer) run(ctx context.Context) error {
 	case pr.origin.restored:
 		return os.WriteFile(pr.workspace.log("prepare"), []byte("Not run: this run began from a snapshot of its result.\n"), 0o644)
 	}
-	store, began := &pr.machine.Snapshots, time.Now()
+	store := &pr.machine.Snapshots
+	began := time.Now()
 	used, err := pr.runPrepare(ctx)
 	switch {
 	case err != nil:
@@ -165,7 +166,8 @@ func (pr *preparer) saveSnapshot(ctx context.Context, used trace.Result, began t
 	case v.doubt != "" && !store.Insisted:
 		store.TurnOff(v.doubt + insistHint)
 	default:
-		store.Prepared, store.Outside = &pr.origin.addresses, files.outside
+		store.Prepared = &pr.origin.addresses
+		store.Outside = files.outside
 		if store.Insisted {
 			v.expires = time.Now().Add(snapshot.MaxAge)
 			store.Sayf("each fault starts from a copy of what prepare made")

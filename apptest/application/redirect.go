@@ -71,7 +71,8 @@ func (r *redirects) replaceSendmail() error {
 	}
 	machine := ""
 	if _, err := os.Stat(usualSendmail); err == nil {
-		if machine, err = r.keepAs(usualSendmail, "sendmail"); err != nil {
+		machine, err = r.keepAs(usualSendmail, "sendmail")
+		if err != nil {
 			return err
 		}
 	}
@@ -111,7 +112,8 @@ func (r *redirects) redirectHosts() (err error) {
 	if _, err := os.Lstat("/etc/resolv.conf"); err != nil {
 		server = "127.0.0.1" // resolvers ask there without the file
 	}
-	if r.names, err = dns.Start(server+":53", addressOf); err != nil {
+	r.names, err = dns.Start(server+":53", addressOf)
+	if err != nil {
 		return fmt.Errorf("start the test's name server: %w", err)
 	}
 	// systemd-resolved and nscd answer from the machine's network, through socket files.

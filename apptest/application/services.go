@@ -38,7 +38,9 @@ type serviceSet struct {
 
 // start makes a new one of each, and returns the variables that lead there.
 func (s *serviceSet) start(ctx context.Context, name string) (env map[string]string, err error) {
-	m, w, env := s.machine, s.proxies, map[string]string{}
+	m := s.machine
+	w := s.proxies
+	env = map[string]string{}
 	if m.postgres != "" {
 		if err := s.startPostgres(ctx, env); err != nil {
 			return nil, err
@@ -105,13 +107,16 @@ func (s *serviceSet) fill(ctx context.Context, v *database, initialise guardian.
 
 // serve starts a server, which the application reaches at port.
 func (s *serviceSet) serve(ctx context.Context, v *database, port int, command func(port int) guardian.Command) (err error) {
-	if v.port = port; s.proxies != nil {
-		if v.port, err = s.origin.freePort(v.name + " behind its proxy"); err != nil {
+	v.port = port
+	if s.proxies != nil {
+		v.port, err = s.origin.freePort(v.name + " behind its proxy")
+		if err != nil {
 			return err
 		}
 	}
 	v.command = s.workspace.inSandbox(command(v.port))
-	v.command.Stdout, v.command.Stderr = s.workspace.log(v.name), s.workspace.log(v.name)
+	v.command.Stdout = s.workspace.log(v.name)
+	v.command.Stderr = s.workspace.log(v.name)
 	if err := v.start(ctx); err != nil || s.proxies == nil {
 		return err
 	}

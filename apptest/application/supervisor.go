@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"mailproof/harness/evidence"
 	"mailproof/internal/sleep"
 )
@@ -186,4 +188,58 @@ func (s *Supervisor) stop(ctx context.Context) (err error) {
 		err = errors.Join(err, p.stop(ctx))
 	}
 	return err
+}
+
+// Wakeups is a number that changes whenever a program of the processes wakes up, starts or ends. One
+// that sleeps has not looked at its clock.
+func (s *Supervisor) Wakeups() (n uint64) {
+	for _, p := range s.programs() {
+		n += wakeupsOf(p.PID)
+	}
+	return n
+}
+
+// wakeupsByProcess is [Supervisor.Wakeups] for each process that runs.
+func (s *Supervisor) wakeupsByProcess() map[string]uint64 {
+	all := map[string]uint64{}
+	for _, p := range s.Processes() {
+		if life := p.current(); life != nil && life.Running() {
+			for _, member := range families(life.PID())[life.PID()] {
+				all[p.name] += wakeupsOf(member.PID)
+			}
+		}
+	}
+	return all
+}
+
+func wakeupsOf(pid int) (n uint64) {
+	threads, _ := procfs.AllThreads(pid) // none, if it has ended
+	for _, thread := range threads {
+		if status, err := thread.NewStatus(); err == nil {
+			n += uint64(thread.PID) + status.TotalCtxtSwitches()
+		}
+	}
+	return n
+}
+
+// programs lists the running processes and their descendants, as far as /proc tells.
+func (s *Supervisor) programs() (found []procfs.Proc) {
+	all, _ := procfs.AllProcs()
+	children, own := map[int][]procfs.Proc{}, map[int]bool{}
+	for _, p := range s.Processes() {
+		if life := p.current(); life != nil && life.Running() {
+			own[life.PID()] = true
+		}
+	}
+	for _, p := range all {
+		if own[p.PID] {
+			found = append(found, p)
+		} else if stat, err := p.Stat(); err == nil {
+			children[stat.PPID] = append(children[stat.PPID], p)
+		}
+	}
+	for i := 0; i < len(found); i++ {
+		found = append(found, children[found[i].PID]...)
+	}
+	return found
 }

@@ -124,7 +124,8 @@ func (s *System) start(ctx context.Context, name string, seed uint64, copies int
 func (s *System) startSurroundings(ctx context.Context, name string, seed uint64) (services map[string]string, err error) {
 	host := "127.0.0.1"
 	if s.file.Compose != "" {
-		if services, host, err = s.Project.open(ctx); err != nil {
+		services, host, err = s.Project.open(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -151,7 +152,8 @@ func (s *System) startSurroundings(ctx context.Context, name string, seed uint64
 		return nil, err
 	}
 	if s.file.Compose == "" {
-		if services, err = s.services.start(ctx, name); err != nil {
+		services, err = s.services.start(ctx, name)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -81,8 +81,10 @@ func (w *Workspace) makeLayers() (err error) {
 func (w *Workspace) showOverlay(ctx context.Context) error {
 	layers := filepath.Dir(w.changes())
 	options, ok := overlayOptions(layers)
-	w.userOverlay, w.noXattrs = options == userOptions, !ok
-	lower, folders := "lowerdir=%s", []string{w.file.Dir, w.changes(), filepath.Join(layers, "work")}
+	w.userOverlay = options == userOptions
+	w.noXattrs = !ok
+	lower := "lowerdir=%s"
+	folders := []string{w.file.Dir, w.changes(), filepath.Join(layers, "work")}
 	dir, err := realPath(w.file.Dir)
 	if err != nil {
 		return err
@@ -121,7 +123,8 @@ func (w *Workspace) ownedLayer(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	unmapped, copied := tree.Unmapped(ctx, w.file.Dir), w.copied()
+	unmapped := tree.Unmapped(ctx, w.file.Dir)
+	copied := w.copied()
 	if err := tree.Copy(ctx, w.file.Dir, next, func(name string) bool { return unmapped[name] && copied(name) }); err != nil {
 		return "", err
 	}

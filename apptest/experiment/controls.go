@@ -63,7 +63,8 @@ func (e *experiment) measureLifetimes(ctx context.Context, r *facts.Record) erro
 	if err != nil {
 		return err
 	}
-	r.Lifetimes, r.Seconds = facts.MeasuredLifetimes(e.Model.Read(control)), r.Seconds+control.Seconds
+	r.Lifetimes = facts.MeasuredLifetimes(e.Model.Read(control))
+	r.Seconds = r.Seconds + control.Seconds
 	return nil
 }
 

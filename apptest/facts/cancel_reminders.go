@@ -12,7 +12,8 @@ import (
 // RemindsOfOrder reports whether a reminder to a customer who has cancelled is about the cancelled order: it is what
 // customers get who have not cancelled, it has a number or a code of that order, and expect does not list it.
 func RemindsOfOrder(m *Model, rec *Record, a Attempt) bool {
-	customer, own := RecipientOf(a), rec.Contents[a.ID]
+	customer := RecipientOf(a)
+	own := rec.Contents[a.ID]
 	listed := rec.lists(func(l record.Line) bool { return l.Recipient == customer && Shape(l.Name) == Shape(a.Subject) })
 	if listed || own.Parts == nil {
 		return false

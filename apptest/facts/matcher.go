@@ -82,12 +82,14 @@ func (m *matcher) splitTwins() {
 		if !m.own[i].twin || m.own[i].Email != nil || from < 0 {
 			continue
 		}
-		all, at := m.own[from].Copies, len(m.own[from].Copies)-1
+		all := m.own[from].Copies
+		at := len(m.own[from].Copies) - 1
 		for at > 1 && m.history.Unavoidable(all[at-1], all[at]) {
 			at--
 		}
 		m.own[i].Email = new(*m.own[from].Email)
-		m.own[from].Copies, m.own[i].Copies = all[:at:at], all[at:]
+		m.own[from].Copies = all[:at:at]
+		m.own[i].Copies = all[at:]
 	}
 }
 
@@ -110,7 +112,8 @@ func (m *matcher) surplus(e *Email) {
 		}))]
 		d.Copies = slices.SortedStableFunc(slices.Values(slices.Concat(d.Copies, e.Copies)), ByTime)
 	case lacking >= 0:
-		m.own[lacking].Email, m.own[lacking].Changed = new(*e), true
+		m.own[lacking].Email = new(*e)
+		m.own[lacking].Changed = true
 	case named && !FitsAny(m.model.Merged, e.Shape) && m.rec.lists(listedKind):
 		e.Why = "expect does not list it for this recipient"
 		m.unexpected = append(m.unexpected, e)

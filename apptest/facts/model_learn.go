@@ -236,7 +236,8 @@ func kindsOf(usual map[string][]Promise) (kinds, varying []Kind) {
 // run to run, two runs have agreed by chance.
 func ownersOf(usual map[string][]Promise, varying []Kind) map[string]string {
 	owners := map[string]string{}
-	all, random := slices.Concat(slices.Collect(maps.Values(usual))...), map[Kind]bool{}
+	all := slices.Concat(slices.Collect(maps.Values(usual))...)
+	random := map[Kind]bool{}
 	for _, p := range all {
 		random[p.kind] = random[p.kind] || p.mark == ""
 	}

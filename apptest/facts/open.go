@@ -54,7 +54,7 @@ func Uses(r *Run) (all []Use) {
 		}
 		orders := ordersUntil(r.Orders, r.Repeats, customer, d.Copies[0].From)
 		i := slices.IndexFunc(all, func(u Use) bool {
-			same := u.Name() == d.Name() || len(orders) != 1 && r.Opened.OneKind(u.Name(), d.Name())
+			same := u.Name() == d.Name() || (len(orders) != 1 && r.Opened.OneKind(u.Name(), d.Name()))
 			return u.Promise.Recipient == customer && same
 		})
 		switch {
@@ -170,7 +170,8 @@ func (m *Model) learnOpens(runs []*Record) {
 	var all []Use
 	for _, r := range runs {
 		uses := Uses(m.Read(r.Unswept()))
-		all, o.Lifetimes = append(all, uses...), append(o.Lifetimes, Survived(r, uses)...)
+		all = append(all, uses...)
+		o.Lifetimes = append(o.Lifetimes, Survived(r, uses)...)
 	}
 	for _, u := range all {
 		if u.works && !o.IsUsable(u.Name()) {
@@ -219,7 +220,8 @@ func followsOpen(r *Record) func(Attempt) bool {
 // ToOpen returns, for each email that has not worked yet, the copies with fewer tries than maxTries, the newest first.
 // The last customer comes first too: then an earlier email that works shows that a later one has not expired.
 func (m *Model) ToOpen(r *Record, maxTries int) (all [][]Attempt) {
-	uses, began := Uses(m.Read(r)), map[string]int64{}
+	uses := Uses(m.Read(r))
+	began := map[string]int64{}
 	for _, u := range slices.Backward(uses) {
 		began[u.Promise.Recipient] = u.AllCopies[0].From
 	}
@@ -342,7 +344,8 @@ func (m *Model) Sample(r *Record, p Probe) (a Attempt, age time.Duration, ok boo
 		return Attempt{}, 0, false
 	}
 	for _, copies := range m.ToOpen(r, 1) {
-		if a = copies[0]; m.Opened.OneKind(p.Subject, a.Subject) {
+		a = copies[0]
+		if m.Opened.OneKind(p.Subject, a.Subject) {
 			from := a.DotAt
 			if p.AtMost {
 				from, _ = orderedAt(m.Delay, r, a)

@@ -112,14 +112,16 @@ func (b *promiseBook) addRepeats() {
 			b.all[o.Email] = slices.Concat(b.promisesOfFirst(p, listed), b.promisesOfSecond(p, listed))
 			continue
 		}
-		if !repeated || !b.rec.confirmed(o) && !slices.ContainsFunc(listed, required) {
+		owedNothing := !b.rec.confirmed(o) && !slices.ContainsFunc(listed, required)
+		if !repeated || owedNothing {
 			continue
 		}
 		if UsedBeforeRepeat(b.rec, o.Email) { // the customer is served, so the repeat need not send anything
 			b.all[o.Email] = b.model.promisesTo(o.Email, true)
 			continue
 		}
-		if b.all[o.Email] = ofKinds(b.model.promisesTo(o.Email, false), listed); p.InPlaceOf == "" {
+		b.all[o.Email] = ofKinds(b.model.promisesTo(o.Email, false), listed)
+		if p.InPlaceOf == "" {
 			continue
 		}
 		b.all[o.Email] = append(b.all[o.Email], b.promisesOfSecond(p, listed)...)

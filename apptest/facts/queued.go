@@ -72,7 +72,8 @@ func (q *Queues) jobsFor(customer string, attempts []Attempt) []joblog.Job {
 		return nil
 	}
 	order, _ := q.rec.OrderOf(customer)
-	since, until := order.From, q.faultEnded
+	since := order.From
+	until := q.faultEnded
 	if p, met := q.rec.CaseOf(customer); met && p.AtStep() && !p.Slow() {
 		since = max(since, p.From)
 	}
@@ -122,7 +123,7 @@ func (q *Queues) waits(j joblog.Job) bool {
 	case j.Finished, j.Unread, q.abandoned(j), j.Opaque && delay == 0 && !j.Defers:
 		return false
 	case j.Opaque: // a worker that has looked for it a day later has run it, or never will
-		return !q.rec.ClockMoved() || delay > 0 && j.Polled < q.rec.Steps[len(q.rec.Steps)-1].At
+		return !q.rec.ClockMoved() || (delay > 0 && j.Polled < q.rec.Steps[len(q.rec.Steps)-1].At)
 	case delay == 0:
 		return j.Served && !j.Popped
 	}
@@ -140,7 +141,8 @@ func (q *Queues) RetryOf(d Delivery, attempts []Attempt) (last Retry, queued boo
 		delay := q.rec.delayOf(j)
 		deadline := j.At + (cmp.Or(delay, unknownDelay) + pickupTime).Nanoseconds()
 		if deadline > max(q.rec.Closed, last.Deadline) {
-			last, queued = Retry{j.Queue, delay, deadline, j.Taken > 0 && delay > 0, q.rec.ClockAhead(j.At) + delay, j.TTL > 0}, true
+			last = Retry{j.Queue, delay, deadline, j.Taken > 0 && delay > 0, q.rec.ClockAhead(j.At) + delay, j.TTL > 0}
+			queued = true
 		}
 	}
 	return last, queued

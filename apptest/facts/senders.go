@@ -93,7 +93,8 @@ func (s *Senders) BrokeAfterReply(a Attempt) bool {
 // connection, and those of the last one end with it.
 func (s *Senders) DialogueOf(a Attempt) []ledger.Line {
 	c, _ := s.rec.ConnectionOf(a)
-	from, to := int64(0), s.rec.Closed
+	from := int64(0)
+	to := s.rec.Closed
 	for _, other := range s.history.Attempts {
 		switch {
 		case other.Session != a.Session:
@@ -157,7 +158,8 @@ func (s *Senders) AtOnce(first, second Attempt) bool {
 	if second.From < first.To {
 		return true
 	}
-	one, other := s.Of(first), s.Of(second)
+	one := s.Of(first)
+	other := s.Of(second)
 	known := one != Sender{} && other != Sender{}
 	if !known || one == other || Since(second.From, first.To) > sideBySideTime {
 		return false

@@ -41,7 +41,8 @@ func StopOf(r *Run) Stop {
 // stoppedCustomers returns the last customers of a run, the last one first, if nothing was sent to any of them
 // although one ordered when all was repaired.
 func stoppedCustomers(r *Run) (customers []string) {
-	injected, undisturbed := lastBreak(r.History), false
+	injected := lastBreak(r.History)
+	undisturbed := false
 	if injected == 0 {
 		injected = lastMailFault(r.Record, r.History)
 	}

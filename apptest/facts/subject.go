@@ -114,7 +114,7 @@ func families(subjects map[string][]string) (kinds []Kind) {
 // Several is the least number of cases from which a rule is learned.
 const Several = 3
 
-// noText is the [Content.Shape] of an email whose text is empty, or only white space.
+// noText is the [record.Content.Shape] of an email whose text is empty, or only white space.
 var noText = record.ContentOf([]byte("Subject: x\r\n\r\n")).Shape
 
 // texts are the shapes of the texts that were seen without a fault, for each shape of a subject.

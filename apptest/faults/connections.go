@@ -168,7 +168,8 @@ func allServersAway(a *Application, p Params) Outage {
 // countRefusals returns a function that counts the refused connections from now on. It must be called
 // often, because the kernel begins at 0 when a container starts again.
 func (a *Application) countRefusals() func() int {
-	last, sum := a.Supervisor.FailedConnections(), 0
+	last := a.Supervisor.FailedConnections()
+	sum := 0
 	return func() int {
 		now := a.Supervisor.FailedConnections()
 		sum, last = sum+max(0, now-last), now

@@ -81,7 +81,8 @@ func atSender(text string, m moment, lasts time.Duration, do func(s *strike, fro
 	return &Once{Aim: AtSender, Lasts: lasts, arm: func(s *strike) {
 		s.atEmail(s.hold(m), func(h script.Hold, release func()) {
 			from, begun := sender{release: release}, false
-			if from.Process, from.child = s.Supervisor.Owner(h.Peer); from.Process != nil && (from.Program.Kill || s.Compose) {
+			from.Process, from.child = s.Supervisor.Owner(h.Peer)
+			if from.Process != nil && (from.Program.Kill || s.Compose) {
 				s.ended(do(s, from, func() {
 					begun = true
 					s.locked(func() { s.Target = from.Name() })

@@ -119,7 +119,7 @@ func (j *judgement) cancelFailed() (string, bool) {
 
 func (j *judgement) cancelRefused() (string, bool) {
 	_, failed := j.cancelFailed()
-	unexplained := func(c record.Cancel) bool { return c.Broken || c.Step == "" && !underWay(j.History, c) }
+	unexplained := func(c record.Cancel) bool { return c.Broken || (c.Step == "" && !underWay(j.History, c)) }
 	return "the application refuses a cancellation while the email is being sent, or after it: cancel failed (see cancel.log)",
 		failed && !slices.ContainsFunc(j.Cancels, unexplained)
 }

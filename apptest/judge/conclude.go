@@ -32,7 +32,8 @@ func Conclude(l Learned, records []Record) result.Application {
 	applied := false
 	for _, f := range res.Faults {
 		if !f.NotApplicable {
-			res.Verdict, applied = verify.Worse(res.Verdict, f.Verdict), true
+			res.Verdict = verify.Worse(res.Verdict, f.Verdict)
+			applied = true
 		}
 	}
 	if len(records) > 0 && !applied {
@@ -165,7 +166,8 @@ func providerNotes(l Learned, records []Record) (notes []string) {
 // nothing happened to a customer.
 func (t test) summary(res result.Application) string {
 	found := slices.DeleteFunc(res.Distinct(), func(f result.Finding) bool { return f.ID == "" })
-	known, noun := res.Known(), either(len(t.Baseline) > 0, "new finding", "finding")
+	known := res.Known()
+	noun := either(len(t.Baseline) > 0, "new finding", "finding")
 	var text []string
 	if len(found) > 0 {
 		text = append(text, worstOf(found, noun))

@@ -36,7 +36,8 @@ func addStepRows(res *result.Application, records []Record) []string {
 			row.Cells = append(row.Cells, c)
 		}
 		if 2*len(s.Labels) >= runs || slices.ContainsFunc(row.Cells, harmed) {
-			res.Steps, untested = append(res.Steps, row), append(untested, gaps...)
+			res.Steps = append(res.Steps, row)
+			untested = append(untested, gaps...)
 		}
 	}
 	for _, r := range facts.RecordsOf(records) {
@@ -50,7 +51,8 @@ func addStepRows(res *result.Application, records []Record) []string {
 func addStatementRows(res *result.Application, r *facts.Record) (untested []facts.Gap) {
 	rejected := facts.Filter(r.AllCases(), func(p facts.Case) bool { return p.Rejected && p.AtStep() })
 	for _, p := range slices.SortedStableFunc(slices.Values(rejected), facts.ByPosition) {
-		c, s := cell(res.Faults, r.Fault, p.Label), p.Row()
+		c := cell(res.Faults, r.Fault, p.Label)
+		s := p.Row()
 		if p.Untried != "" && (p.AtStatement() || c.Result != result.CaseUntried) {
 			untested = append(untested, facts.Gap{Fault: r.Fault, Label: p.Label + either(p.AtStatement(), "", " with an open connection"), Why: p.Untried})
 		}

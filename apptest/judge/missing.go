@@ -56,7 +56,8 @@ func (d defect) final() bool {
 // checkMissing also shares out what pending counts. That is one number for all customers, so it speaks only
 // for emails that can have a job.
 func checkMissing(r *facts.Run) []finding {
-	jobs, stopped := r.PendingJobs(), facts.StopOf(r).Customers
+	jobs := r.PendingJobs()
+	stopped := facts.StopOf(r).Customers
 	return missingExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Email == nil }), func(d facts.Delivery) finding {
 		f := findingIn(r, d, absent, whyMissing(r, d, stopped), result.MailNotArrived)
 		p, metCase := r.CaseOf(d.Promise.Recipient)

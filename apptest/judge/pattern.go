@@ -113,7 +113,8 @@ func (p *copyPattern) add(r *facts.Run, own []facts.Attempt, first, second facts
 			*n++
 		}
 	}
-	one, other := r.Senders.Of(first), r.Senders.Of(second)
+	one := r.Senders.Of(first)
+	other := r.Senders.Of(second)
 	known, withID := one != facts.Sender{} && other != facts.Sender{}, first.MessageID != "" && second.MessageID != ""
 	p.pairs++
 	p.senders = union(p.senders, one.String(), other.String())

@@ -139,7 +139,8 @@ func (j *judgement) caseResults() (all []result.Case) {
 			for _, f := range j.findings {
 				worst = max(worst, slices.Index(cellOrder, cellOf(j.Run, c, f)))
 			}
-			res.Result, res.Why = cellOrder[worst], c.String()
+			res.Result = cellOrder[worst]
+			res.Why = c.String()
 		}
 		if !j.redone(c) {
 			all = withCell(all, res)

@@ -119,7 +119,8 @@ func caseBefore(r *facts.Run, f finding) string {
 	p, met := r.CaseOf(f.mail.Recipient)
 	if f.id == sendingStops {
 		stop := facts.StopOf(r)
-		p, met = stop.Case, stop.HasCase
+		p = stop.Case
+		met = stop.HasCase
 	}
 	if f.id == retriesStop {
 		return r.LastCaseBefore(f.mail.Recipient).Past()

@@ -115,7 +115,7 @@ func (e remoteError) Is(target error) bool { return e.notTestable && target == l
 func IsJob() bool { return os.Getenv(jobMarker) != "" }
 
 // ServeJob runs the tasks of the process that started this one, until there are no more. configure
-// returns the [Config] that that process has.
+// returns the [trial.Config] that that process has.
 func ServeJob(ctx context.Context, configure func(dir string, seed uint64) (trial.Config, error)) {
 	syscall.CloseOnExec(tasksFD)
 	syscall.CloseOnExec(outcomesFD)

@@ -177,7 +177,8 @@ func (f Fault) Groups() []MailGroup {
 			groups[i].Like = append(groups[i].Like, m)
 			continue
 		}
-		index[key], groups = len(groups), append(groups, MailGroup{Mail: m})
+		index[key] = len(groups)
+		groups = append(groups, MailGroup{Mail: m})
 	}
 	return groups
 }

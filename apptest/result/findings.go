@@ -116,7 +116,8 @@ func (found *Finding) add(f Fault, c Cause, causes int) {
 	found.Reason = cmp.Or(found.Reason, c.Reason)
 	i := slices.IndexFunc(found.More, func(other Finding) bool { return mainAdvice(other.Example.Advice) == mainAdvice(c.Advice) })
 	if i < 0 {
-		i, found.More = len(found.More), append(found.More, Finding{})
+		i = len(found.More)
+		found.More = append(found.More, Finding{})
 	}
 	best := &found.More[i]
 	best.addFault(f)

@@ -36,7 +36,8 @@ type arrivals struct {
 
 func (ar *arrivals) view() facts.View {
 	r := ar.rec.snapshot()
-	r.Excused, r.Silence = ar.effect.excused, ar.effect.silence
+	r.Excused = ar.effect.excused
+	r.Silence = ar.effect.silence
 	if ar.plan.learning() {
 		return ar.plan.Model.LearningView(r, ar.plan.Learned.Runs)
 	}
@@ -58,7 +59,9 @@ func (ar *arrivals) missingBut(recipients ...string) int {
 
 // undisturbed reports whether each order so far has its emails, and nothing is broken or in progress.
 func (ar *arrivals) undisturbed() (so bool) {
-	m, rows, now := ar.plan.Model, ar.system.Mail.Ledger(), evidence.Now()
+	m := ar.plan.Model
+	rows := ar.system.Mail.Ledger()
+	now := evidence.Now()
 	unserved := func(o record.Order) bool {
 		return m.IsCustomer(o.Email) && (o.To == 0 || o.Failed != "" || m.Served(rows, o.Email) == 0)
 	}

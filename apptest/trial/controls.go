@@ -32,7 +32,8 @@ type controls struct {
 // orderAlone ends as soon as the customer's usual emails have arrived. If they take longer than the first run did,
 // they are awaited like those of a fault, unless this run is only compared, or is made beside the second one and will be repeated.
 func (c *controls) orderAlone(ctx context.Context, f *Fault) (err error) {
-	first, m := c.plan.Learned.Runs[0], c.plan.Model
+	first := c.plan.Learned.Runs[0]
+	m := c.plan.Model
 	if i := slices.IndexFunc(first.Orders, func(o record.Order) bool { return o.Failed == "" }); i > 0 {
 		sleep.For(ctx, 2*facts.Since(first.Orders[i].From, first.Began)) // the application takes orders only after a while
 	}

@@ -40,7 +40,8 @@ func (c *customers) place(ctx context.Context, n int) record.Order {
 		ctx, cancel = context.WithTimeout(ctx, c.plan.withinOrStart())
 		defer cancel()
 	}
-	o, at := record.Order{Email: c.plan.File.Address(n), From: evidence.Now()}, 0
+	o := record.Order{Email: c.plan.File.Address(n), From: evidence.Now()}
+	at := 0
 	c.rec.update(func(r *facts.Record) { at, r.Orders = len(r.Orders), append(r.Orders, o) })
 	variables := c.plan.File.CustomerVariables(n)
 	if c.getClock {
@@ -133,14 +134,16 @@ func (c *customers) awaitReady(ctx context.Context, orderFailed bool) {
 		gone := e.What == application.Killed || e.What == application.Terminated || strings.HasPrefix(e.What, application.Ended)
 		return gone && e.At > c.ready
 	})
-	if c.plan.learning() || c.notReady || !ended && !orderFailed {
+	mayBeDown := ended || orderFailed
+	if c.plan.learning() || c.notReady || !mayBeDown {
 		return
 	}
 	limited, cancel := context.WithTimeout(ctx, c.plan.restartLimit())
 	defer cancel()
 	began := evidence.Now()
 	if err := c.system.Supervisor.AwaitReady(limited); ctx.Err() == nil {
-		c.ready, c.notReady = began, err != nil
+		c.ready = began
+		c.notReady = err != nil
 	}
 }
 

@@ -28,15 +28,18 @@ func (d *deadAddresses) run(ctx context.Context, f *Fault) error {
 	if f.Name != "bad-address" || len(d.effect.excused) == 0 {
 		return nil
 	}
-	file, r := d.plan.File, d.rec.snapshot()
-	maxOrders, batch := d.plan.Supply.Max, 0
+	file := d.plan.File
+	r := d.rec.snapshot()
+	maxOrders := d.plan.Supply.Max
+	batch := 0
 	if file.Order == "" {
 		maxOrders = 0
 	}
 	if d.jobs != nil {
 		batch = int(d.jobs.Batch.Load())
 	}
-	p, site := pace.NewDead(len(r.Orders), maxOrders, batch), d.injector.site()
+	p := pace.NewDead(len(r.Orders), maxOrders, batch)
+	site := d.injector.site()
 	site.NextCustomer = func() string { return file.Address(p.Customer) }
 	succeeded, began := true, time.Now()
 	for {

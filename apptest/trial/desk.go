@@ -58,7 +58,8 @@ func (d *desk) order(ctx context.Context) faults.Placed {
 
 func (d *desk) beginOrder(ctx context.Context) faults.Placed {
 	d.placed++
-	n, done := d.placed, make(chan struct{})
+	n := d.placed
+	done := make(chan struct{})
 	ctx, stop := context.WithCancelCause(ctx)
 	d.stop = append(d.stop, stop)
 	d.plan.Progress(fmt.Sprintf("%sorder %d", d.purpose, n))

@@ -48,7 +48,8 @@ func (fl *flood) run(ctx context.Context, armed <-chan error) error {
 		fl.effect.skipped = faults.Inapplicable("the application sends only when its clock is moved, so its emails cannot be timed")
 		return nil
 	}
-	file, each := fl.plan.File, min(fl.plan.File.Orders/2, mostTimed)
+	file := fl.plan.File
+	each := min(fl.plan.File.Orders/2, mostTimed)
 	fl.rec.update(func(r *facts.Record) { r.Began, r.Flood = evidence.Now(), new(record.Flood) })
 	defer fl.rec.update(func(r *facts.Record) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
 	if !fl.timeOrders(ctx, 1, each, file.Within) {

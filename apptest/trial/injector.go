@@ -103,7 +103,8 @@ func (in *injector) openDesk(a *faults.Application, placed int) *desk {
 	d := &desk{plan: in.plan, rec: in.rec, customers: in.customers, placed: placed}
 	a.Breaking = func(step string, n, of int) { d.purpose = fmt.Sprintf("breaks %d of %d (%s), ", n, of, step) }
 	a.MaxOrders = in.plan.Supply.Max
-	a.NextCustomer, a.Order = d.nextAddress, d.order
+	a.NextCustomer = d.nextAddress
+	a.Order = d.order
 	a.Served = func(customer string) bool {
 		got := slices.DeleteFunc(in.system.Mail.Ledger(), func(a ledger.Attempt) bool { return !a.Stored || facts.RecipientOf(a) != customer })
 		return in.plan.Model.Delay > 0 || len(got) >= in.plan.Model.Due(customer)

@@ -58,12 +58,15 @@ func (op *opener) openNew(ctx context.Context) (bool, error) {
 	if op.off || op.effect.silence != nil || op.effect.skipped != nil { // a silent connection still holds its process
 		return false, nil
 	}
-	r, m := op.rec.snapshot(), op.plan.Model
+	r := op.rec.snapshot()
+	m := op.plan.Model
 	seen := [2]int{len(r.Listed), r.Stored()}
-	if seen == op.seen || op.plan.learning() && r.Swept > 0 {
+	sweeping := op.plan.learning() && r.Swept > 0
+	if seen == op.seen || sweeping {
 		return false, nil
 	}
-	if op.seen = seen; op.plan.learning() {
+	op.seen = seen
+	if op.plan.learning() {
 		r = r.Unswept()
 		m = facts.ModelOf(record.Learned{Settings: m.Settings, Runs: []record.Record{record.Record(*r)}})
 	}
@@ -80,7 +83,8 @@ func (op *opener) openNew(ctx context.Context) (bool, error) {
 // openBeforeRepeat opens the emails of failed orders, as their customers may before the orders are sent again. The last
 // email of another customer comes first, and shows whether the application has recovered.
 func (op *opener) openBeforeRepeat(ctx context.Context, customers []string) error {
-	r, m := op.rec.snapshot(), op.plan.Model
+	r := op.rec.snapshot()
+	m := op.plan.Model
 	all := m.ToOpen(r, 1)
 	ofFailed := func(a ledger.Attempt) bool { return slices.Contains(customers, facts.RecipientOf(a)) }
 	due := facts.Filter(all, func(copies []ledger.Attempt) bool { return ofFailed(copies[0]) })

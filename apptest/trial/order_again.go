@@ -74,7 +74,8 @@ func (re *repeater) orderTwice(ctx context.Context, f *Fault, armed <-chan error
 	if err := <-armed; err != nil || re.effect.skipped != nil {
 		return err
 	}
-	file, plan := re.plan.File, planRepeats(f.Name, re.plan.addresses())
+	file := re.plan.File
+	plan := planRepeats(f.Name, re.plan.addresses())
 	re.rec.update(func(r *facts.Record) { r.Began = evidence.Now() })
 	defer re.rec.update(func(r *facts.Record) { r.Ordered, r.Repaired = evidence.Now(), evidence.Now() })
 	for n := 1; n <= file.Orders && re.customers.answers(ctx); n++ {
@@ -88,7 +89,8 @@ func (re *repeater) orderTwice(ctx context.Context, f *Fault, armed <-chan error
 		return err
 	}
 	r := re.rec.snapshot()
-	if re.effect.witness = repeatWitness(r.Repeats); len(r.Repeats) == 0 {
+	re.effect.witness = repeatWitness(r.Repeats)
+	if len(r.Repeats) == 0 {
 		re.effect.skipped = faults.Skipped("too few orders have succeeded to repeat one; raise orders")
 	} else if f.Name == customerReturns && !slices.ContainsFunc(r.Repeats, r.Owes) {
 		re.effect.skipped = faults.Skipped("the application refused each order of a returning customer. The first: " + r.Repeats[0].Failed)

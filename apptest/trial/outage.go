@@ -43,7 +43,8 @@ type longOutage struct {
 // run is the whole run of [facts.LongOutage]. One customer orders when it begins, so that the attempts without a
 // recipient are those of one order. Others order before it for their reminders, at its end, and after it.
 func (l *longOutage) run(ctx context.Context, f *Fault) error {
-	m, first := l.plan.Model, l.plan.File.Address(1)
+	m := l.plan.Model
+	first := l.plan.File.Address(1)
 	o := &record.Outage{Length: cmp.Or(m.Outage, defaultOutage), Required: m.Outage != 0, GaveUpBefore: l.plan.GaveUpBefore}
 	l.rec.update(func(r *facts.Record) { r.Began = evidence.Now() })
 	if len(m.RemindersWithin(first, o.Length)) > 0 && l.customers.orderNext(ctx) && l.arrivals.await(ctx, m.Within, l.arrivals.undisturbed) {
@@ -74,7 +75,8 @@ func (l *longOutage) pass(ctx context.Context, o *record.Outage) error {
 	if !l.awaitAttempt(ctx, o, l.plan.withinOrStart()) {
 		return faults.Inapplicable("the application made no attempt while the mail server was away")
 	}
-	p, seen := pace.NewOutage(m, o.Length, m.FaultFreeRuns[0].NoTimers), pace.OutageView{Attempted: true}
+	p := pace.NewOutage(m, o.Length, m.FaultFreeRuns[0].NoTimers)
+	seen := pace.OutageView{Attempted: true}
 	for ctx.Err() == nil {
 		l.plan.Progress("the mail server is away, " + judge.About(o.Length-p.Passed) + " left on the fake clock")
 		seen.Queued = l.arrivals.view().Retries

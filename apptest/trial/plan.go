@@ -189,7 +189,8 @@ func (p *Plan) customersForLastEmail(f *Fault, services int) int {
 // orders only after the fault.
 func (p *Plan) reserve(f *Fault, services int) (usual int, heldBack string) {
 	usual = p.File.Orders
-	customers, needed := p.addresses(), minToHoldBack
+	customers := p.addresses()
+	needed := minToHoldBack
 	if kept := p.customersForLastEmail(f, services); kept > 0 {
 		usual = application.Number(customers[len(customers)-kept]) - 1
 		customers = customers[:len(customers)-kept]

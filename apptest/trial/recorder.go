@@ -55,7 +55,10 @@ func (rec *recorder) snapshot() *facts.Record {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	r := rec.record
-	r.Closed, r.Rows, r.Events, r.Jobs = evidence.Now(), nil, rec.system.Supervisor.Events(), rec.jobs.Jobs()
+	r.Closed = evidence.Now()
+	r.Rows = nil
+	r.Events = rec.system.Supervisor.Events()
+	r.Jobs = rec.jobs.Jobs()
 	for i, server := range []interface {
 		Ledger() []ledger.Attempt
 		Mail(id int64) ([]byte, bool)

@@ -37,7 +37,8 @@ type Result struct {
 // Run starts a fresh system, lets it work with the fault, and waits until it has sent its emails.
 func Run(ctx context.Context, plan Plan, f *Fault, how pace.Manner) (res Result, err error) {
 	plan.how = how
-	began, dir := time.Now(), filepath.Join(plan.Dir, f.Folder())
+	began := time.Now()
+	dir := filepath.Join(plan.Dir, f.Folder())
 	plan.Progress(Begins)
 	if err := errors.Join(plan.Machine.Clock.Set(0), PutAside(dir)); err != nil {
 		return Result{}, application.OfHarness(err)
@@ -64,7 +65,8 @@ func Run(ctx context.Context, plan Plan, f *Fault, how pace.Manner) (res Result,
 	r := t.rec.snapshot()
 	r.Unconnected = max(0, system.Supervisor.FailedConnections()-unconnected)
 	r.Seconds = time.Since(began).Seconds()
-	res.Record, res.Printed = r, t.queries.printed
+	res.Record = r
+	res.Printed = t.queries.printed
 	res.Said = system.Diagnosis.Seen()
 	for _, p := range system.Supervisor.Processes() {
 		res.Said = append(res.Said, p.Said())

@@ -45,15 +45,18 @@ func (s *settler) settle(ctx context.Context) error {
 	)
 	for sleep.For(ctx, glance) {
 		if now := [2]any{s.system.Mail.SMTP.Totals(), s.system.Mail.Resend.Totals()}; totals != now || seen.Busy {
-			totals, seen = now, s.arrivals.view()
+			totals = now
+			seen = s.arrivals.view()
 		}
 		if now := evidence.Now(); p.Calm(seen, now) && time.Duration(now-asked) > time.Second {
-			if failed = s.ask(ctx, asked < max(seen.Active, p.Began)); s.plan.learning() {
+			failed = s.ask(ctx, asked < max(seen.Active, p.Began))
+			if s.plan.learning() {
 				if err := cmp.Or(failed, s.plan.unlessPlainer(s.system, s.fails())); err != nil {
 					return err
 				}
 			}
-			asked, seen = evidence.Now(), s.arrivals.view()
+			asked = evidence.Now()
+			seen = s.arrivals.view()
 		}
 		now := evidence.Now()
 		seen.Asked = asked > seen.Active && failed == nil
@@ -65,7 +68,8 @@ func (s *settler) settle(ctx context.Context) error {
 		before := *p
 		next := p.Next(seen, now)
 		// Without a fault, emails are opened last, so that those which follow from it can be told apart.
-		if next != (pace.Move{}) || !s.plan.learning() && seen.Asked && p.Calm(seen, now) {
+		calmAfterFault := !s.plan.learning() && seen.Asked && p.Calm(seen, now)
+		if next != (pace.Move{}) || calmAfterFault {
 			if opened, err := s.opener.openNew(ctx); err != nil {
 				return err
 			} else if opened { // the application gets as long to act on that as on a step

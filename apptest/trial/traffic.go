@@ -206,12 +206,14 @@ func (t *traffic) awaitFault(ctx context.Context) {
 // recover places further orders until one has succeeded after the fault. If one fails, lift first takes back the rules
 // that the fault has left at the mail server.
 func (t *traffic) recover(ctx context.Context, lift func()) {
-	file, m := t.plan.File, t.plan.Model
+	file := t.plan.File
+	m := t.plan.Model
 	if file.Order == "" || t.effect.skipped != nil || t.effect.silence != nil {
 		return
 	}
 	giveUp := time.Now().Add(2*file.Within + t.plan.restartLimit())
-	for n, pause := t.customers.next, breather; ctx.Err() == nil; n++ {
+	pause := breather
+	for n := t.customers.next; ctx.Err() == nil; n++ {
 		r := t.rec.snapshot()
 		r.Excused = t.effect.excused
 		if (n > t.usual && m.TakesOrdersAgain(r)) || t.customers.outOfOrders(n) {

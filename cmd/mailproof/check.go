@@ -104,10 +104,12 @@ func checkTest(out io.Writer, dir string) error {
 	case err != nil:
 		return fmt.Errorf("%w; the files in the folder stay as they were", err)
 	default:
-		if res, err = withSavedDetails(again, res); err != nil {
+		res, err = withSavedDetails(again, res)
+		if err != nil {
 			return err
 		}
-		if files, err = written(out, dir, testreport.Write(dir, res)); err != nil {
+		files, err = written(out, dir, testreport.Write(dir, res))
+		if err != nil {
 			return err
 		}
 	}

@@ -151,7 +151,8 @@ func (d demo) test(ctx context.Context, work, name string, begin func(name, text
 	if err != nil {
 		return res, fmt.Errorf("test the %s shop: %w", name, err)
 	}
-	res.File, res.Command = "the demo's "+name+" shop", d.again
+	res.File = "the demo's " + name + " shop"
+	res.Command = d.again
 	res.NotTested = append(res.NotTested, "the other faults (the demo has two)")
 	res.Notes = slices.DeleteFunc(res.Notes, func(note string) bool { return strings.Contains(note, "libfaketime") }) // it would not help
 	return res, testreport.Write(dir, res)

@@ -337,7 +337,8 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 		err = errors.Join(context.Cause(ctx), err)
 	}
 	if len(res.Faults) == 0 && err != nil {
-		res.File, res.Command = path, c.Again("")
+		res.File = path
+		res.Command = c.Again("")
 		notTestable := errors.Is(err, learn.ErrNotTestable) && ctx.Err() == nil
 		if err = errors.Join(err, reportUnstarted(dir, res, err)); notTestable {
 			return cli.Verdict{Code: verify.Invalid.ExitCode(), Text: visible.Text(err.Error())}
@@ -358,7 +359,8 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 
 // complete adds to a result what only the command line and the file say.
 func (f testFlags) complete(res result.Application, c apptest.Config, binary, path string) result.Application {
-	res.File, res.Command = path, c.Again("")
+	res.File = path
+	res.Command = c.Again("")
 	res.Version = version()
 	res.NotTested = slices.Clone(res.NotTested)
 	all, chosen := len(apptest.FaultsOf(c.File)), len(c.Only)

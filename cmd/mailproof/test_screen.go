@@ -200,7 +200,8 @@ const defaultWidth = 80
 
 // lastLine is the headline if that fits, and otherwise the worst finding, cut to the width.
 func lastLine(res result.Application, width int) string {
-	line, found := res.Headline(), res.Distinct()
+	line := res.Headline()
+	found := res.Distinct()
 	switch {
 	case res.Verdict == verify.Pass && res.Summary == "" && res.Untested() != "":
 		line = `No finding. "Not tested" above says what this does not cover.`

@@ -25,7 +25,8 @@ func (e fileError) Unwrap() error { return e.error }
 
 // reportUnstarted makes a test that ended with err before its first result the latest run, so that CI shows no older one.
 func reportUnstarted(dir string, res result.Application, err error) error {
-	res.Error, res.Version = strings.TrimSpace(err.Error()), version()
+	res.Error = strings.TrimSpace(err.Error())
+	res.Version = version()
 	switch {
 	case errors.Is(err, errInterrupted):
 		res.Verdict, res.Summary = verify.Undecided, "The test was interrupted before its first result."

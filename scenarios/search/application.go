@@ -191,7 +191,8 @@ func (a *Application) Report() result.Application {
 	switch f := cmp.Or(a.found, a.undecided); {
 	case f != nil:
 		res = a.Subject.Conclude(f.result)
-		r.Story, r.Command = f.schedule.String(), res.Faults[len(res.Faults)-1].Command
+		r.Story = f.schedule.String()
+		r.Command = res.Faults[len(res.Faults)-1].Command
 		if a.found != nil {
 			r.Story += fmt.Sprintf(": fails in %d of %d runs", f.failed, f.runs)
 		}
@@ -203,7 +204,8 @@ func (a *Application) Report() result.Application {
 			res.Verdict, r.Reason = verify.Undecided, "no schedule with a fault was decided"
 		}
 	}
-	r.Verdict, res.Search = res.Verdict, &r
+	r.Verdict = res.Verdict
+	res.Search = &r
 	res.NotTested = append(res.NotTested, a.untested(r.NotTried)...)
 	return res
 }
