@@ -14,9 +14,9 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/fixture"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
 	"mailproof/internal/testns"
-	"mailproof/reports"
 )
 
 // withOwnNetwork runs the test again in a network of its own, and reports whether this is that run.
@@ -38,7 +38,7 @@ func withOwnNetwork(t *testing.T, env ...string) bool {
 }
 
 // tryContainers tests the compose file of testdata/shop.
-func tryContainers(t *testing.T, forgetful string, faults ...string) map[string]reports.ApplicationFault {
+func tryContainers(t *testing.T, forgetful string, faults ...string) map[string]result.Fault {
 	t.Helper()
 	dir, err := filepath.Abs("testdata/shop")
 	require.NoError(t, err)
@@ -100,7 +100,7 @@ func TestLongContainersAndTheirCommandsLeaveTheMachineAlone(t *testing.T) {
 	defer func() { require.NoError(t, m.Close(context.Background())) }()
 	s, err := m.Start(t.Context(), f, "run", t.TempDir(), 1, 1)
 	require.NoError(t, err)
-	got, err := s.Output(t.Context(), `docker compose exec -T web cat /shop/settings
+	got, err := s.Shell.Output(t.Context(), `docker compose exec -T web cat /shop/settings
 		gateway=$(docker network inspect --format '{{(index .IPAM.Config 0).Gateway}}' $COMPOSE_PROJECT_NAME)
 		connect() { python3 -c 'import socket, sys; socket.create_connection(sys.argv[1:3], 5)' $1 $2 2>/dev/null && echo command reaches $3; }
 		connectInside() { docker compose exec -T web nc -w 5 $1 $2 -e true 2>/dev/null && echo container reaches $3; }

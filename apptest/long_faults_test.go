@@ -12,12 +12,13 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
+	"mailproof/fakes/ledger"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // tryQueue runs testdata/queue/app.py with one fault, which lasts for length at most if it is a long one.
-func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (reports.ApplicationFault, Record) {
+func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (result.Fault, record.Record) {
 	t.Helper()
 	app, err := filepath.Abs("testdata/queue/app.py")
 	require.NoError(t, err)
@@ -28,23 +29,23 @@ func tryQueue(t *testing.T, trait, fault string, length, within time.Duration) (
 		Order:     run + " order", Orders: 6, Cancel: run + " cancel", FailedOrderIsVoid: true,
 		Quiet: time.Second, Grace: time.Second, Within: within, WithinWritten: true, Allow: application.Allow{Unavoidable: application.Any},
 	}, fault)
-	c.longFault = length
+	c.LongFault = length
 	if fault == faults.StepReplyLost || fault == faults.StepFails {
 		c.Step = "order: Redis EXEC jobs"
 	}
-	result, err := Run(t.Context(), c)
+	res, err := Run(t.Context(), c)
 	require.NoError(t, err)
-	requireChecked(t, c.Dir, result)
+	requireChecked(t, c.Dir, res)
 	saved, err := record.ReadRecord(c.Dir, fault)
 	require.NoError(t, err)
-	return result.Faults[0], saved
+	return res.Faults[0], saved
 }
 
 func TestLongARetryIsTestedAfterALongOutage(t *testing.T) {
 	long(t)
 	f, saved := tryQueue(t, "", faults.ServiceLongOutage, time.Second, longWithin)
 	require.Equal(t, verify.Pass, f.Verdict, "%+v", f)
-	rejected := facts.Filter(saved.Rows, func(a row) bool { return a.Code == 451 })
+	rejected := facts.Filter(saved.Rows, func(a ledger.Attempt) bool { return a.Code == 451 })
 	require.Equal(t, []string{saved.RetryProbe.Customer}, facts.Map(rejected, facts.RecipientOf))
 }
 

@@ -7,9 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"mailproof/apptest/experiment"
 	"mailproof/apptest/faults"
 	"mailproof/apptest/judge"
 	"mailproof/apptest/record"
+	"mailproof/apptest/trial"
+	"mailproof/fakes/ledger"
 )
 
 func TestAQuickTestRunsTheFurtherFaultsThatFit(t *testing.T) {
@@ -31,7 +34,7 @@ func TestAQuickTestRunsTheFurtherFaultsThatFit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := pretended{takesEffect: true}
-				s := p.schedule(t, quietMachine)
+				s := p.scheduler(t, quietMachine)
 				s.budget = &budget{end: time.Now().Add(c.limit), faultFree: 10 * time.Second, within: time.Minute, baseline: c.baseline}
 				faults, err := choose(names)
 				require.NoError(t, err)
@@ -46,32 +49,32 @@ func TestAQuickTestRunsTheFurtherFaultsThatFit(t *testing.T) {
 }
 
 func TestAQuickTestWithEveryFaultIsAWholeOne(t *testing.T) {
-	s := new(pretended).schedule(t, quietMachine)
+	s := new(pretended).scheduler(t, quietMachine)
 	for _, f := range FaultsOf(s.File) {
 		require.NotContains(t, s.quickNote(), "whole test")
-		s.records[f.Name] = Record{}
+		s.records[f.Name] = record.Record{}
 	}
 	require.Contains(t, s.quickNote(), "whole test")
-	s.records[faults.StepSlow] = Record{Breaks: &record.Breaks{Cases: []faults.Case{{Untried: faults.NotInQuickTest}}}}
+	s.records[faults.StepSlow] = record.Record{Breaks: &record.Breaks{Cases: []faults.Case{{Untried: faults.NotInQuickTest}}}}
 	require.NotContains(t, s.quickNote(), "whole test")
 }
 
 func TestAQuickTestAlwaysHoldsTheCommitOfAnOrder(t *testing.T) {
-	slow := Fault{Name: faults.StepSlow}
+	slow := trial.Fault{Name: faults.StepSlow}
 	require.True(t, (&budget{}).allows(slow, 1, false))
 	require.False(t, (&budget{workload: true}).allows(slow, 1, false))
 }
 
 func TestAQuickTestChoosesByWhatWasSeen(t *testing.T) {
 	for name, c := range map[string]struct {
-		sent       row
+		sent       ledger.Attempt
 		has, lacks []string
 	}{
-		"SMTP":          {row{Transport: "smtp"}, []string{"deferred-address"}, []string{"batch-partly-failed", "error-after-storing"}},
-		"single emails": {row{Transport: "postmark"}, []string{"error-after-storing"}, []string{"batch-partly-failed", "partly-rejected", "deferred-address"}},
-		"batches":       {row{Transport: "postmark", Batch: true}, []string{"batch-partly-failed"}, []string{"partly-rejected", "step-fails"}},
+		"SMTP":          {ledger.Attempt{Transport: "smtp"}, []string{"deferred-address"}, []string{"batch-partly-failed", "error-after-storing"}},
+		"single emails": {ledger.Attempt{Transport: "postmark"}, []string{"error-after-storing"}, []string{"batch-partly-failed", "partly-rejected", "deferred-address"}},
+		"batches":       {ledger.Attempt{Transport: "postmark", Batch: true}, []string{"batch-partly-failed"}, []string{"partly-rejected", "step-fails"}},
 	} {
-		l := Learned{Runs: []Record{{Rows: []row{c.sent}}}}
+		l := record.Learned{Runs: []record.Record{{Rows: []ledger.Attempt{c.sent}}}}
 		kept, whyNot := Config{}.applicable(Faults(), l)
 		require.Subset(t, faultNames(kept), c.has, name)
 		for _, fault := range c.lacks {
@@ -79,15 +82,15 @@ func TestAQuickTestChoosesByWhatWasSeen(t *testing.T) {
 			require.NotEmpty(t, whyNot[fault], name)
 		}
 		l.Inapplicable = whyNot
-		require.Contains(t, judge.Conclude(l, nil).Untested(), "the gap between an order and its email ("+noServices, name)
+		require.Contains(t, judge.Conclude(l, nil).Untested(), "the gap between an order and its email ("+experiment.NoServices, name)
 		require.Regexp(t, c.lacks[0]+".*cannot be injected here", judge.Conclude(l, nil).Untested(), name)
 	}
-	require.True(t, (&budget{}).allows(Fault{Name: "batch-partly-failed"}, 1, false), "however little time is left")
+	require.True(t, (&budget{}).allows(trial.Fault{Name: "batch-partly-failed"}, 1, false), "however little time is left")
 }
 
 func TestAQuickTestWithoutAnApplicableFaultKeepsThemAll(t *testing.T) {
 	chosen, err := choose([]string{"partly-rejected"})
 	require.NoError(t, err)
-	kept, _ := Config{}.applicable(chosen, Learned{})
+	kept, _ := Config{}.applicable(chosen, record.Learned{})
 	require.Len(t, kept, 1, "or it would pass without a fault")
 }

@@ -11,25 +11,26 @@ import (
 
 // RemindsOfOrder reports whether a reminder to a customer who has cancelled is about the cancelled order: it is what
 // customers get who have not cancelled, it has a number or a code of that order, and expect does not list it.
-func (r *Run) RemindsOfOrder(a Attempt) bool {
-	customer, own := RecipientOf(a), r.Contents[a.ID]
-	listed := r.lists(func(l record.Line) bool { return l.Recipient == customer && Shape(l.Name) == Shape(a.Subject) })
+func RemindsOfOrder(m *Model, rec *Record, a Attempt) bool {
+	customer := RecipientOf(a)
+	own := rec.Contents[a.ID]
+	listed := rec.lists(func(l record.Line) bool { return l.Recipient == customer && Shape(l.Name) == Shape(a.Subject) })
 	if listed || own.Parts == nil {
 		return false
 	}
 	var equal bool
 	var ofOrder []*content.Email // the customer's emails that are no reminders
 	var ofAnother *content.Email // the same reminder to somebody else
-	for _, run := range append([]*Record{r.Record}, r.FaultFreeRuns...) {
+	for _, run := range append([]*Record{rec}, m.FaultFreeRuns...) {
 		for _, b := range Filter(run.Rows, stored) {
 			theirs := run.Contents[b.ID]
 			_, cancelled := run.CancelOf(RecipientOf(b))
-			isReminder := run.ClockAhead(b.From) > r.Delay
+			isReminder := run.ClockAhead(b.From) > m.Delay
 			switch {
 			case theirs.Parts == nil:
 			case !isReminder && RecipientOf(b) == customer:
 				ofOrder = append(ofOrder, theirs.Parts)
-			case isReminder && !cancelled && r.oneReminder(a.Subject, b.Subject):
+			case isReminder && !cancelled && oneReminder(m.Reminders, a.Subject, b.Subject):
 				equal = equal || theirs.Shape == own.Shape
 				if ofAnother == nil && RecipientOf(b) != customer {
 					ofAnother = theirs.Parts
@@ -67,8 +68,8 @@ func namesOrder(reminder, ofAnother *content.Email, ofOrder []*content.Email) bo
 var greeting = regexp.MustCompile(`(?i)^(?:hi|hello|hey|dear|hallo|liebe|lieber|hola|bonjour|cher|chère|ciao|olá)$`)
 
 // oneReminder compares the subjects of two reminders.
-func (m *Model) oneReminder(a, b string) bool {
-	return Shape(a) == Shape(b) || shareKind(m.Reminders, Shape(a), Shape(b))
+func oneReminder(reminders []Kind, a, b string) bool {
+	return Shape(a) == Shape(b) || shareKind(reminders, Shape(a), Shape(b))
 }
 
 // maxNameWords is how many words after a greeting may be a name.

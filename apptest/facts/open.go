@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"mailproof/apptest/application"
 	"mailproof/apptest/record"
 )
 
@@ -42,7 +41,7 @@ func (u Use) Tries(id int64) []record.Open {
 
 // Uses leaves out the emails that an application may revoke: those of orders that were cancelled, that
 // expect no longer lists, or that a later order has replaced.
-func (r *Run) Uses() (all []Use) {
+func Uses(r *Run) (all []Use) {
 	if !r.Open {
 		return nil
 	}
@@ -53,9 +52,9 @@ func (r *Run) Uses() (all []Use) {
 		if _, cancelled := r.CancelOf(customer); cancelled || r.Listed != nil && d.Optional {
 			continue
 		}
-		orders := r.ordersUntil(customer, d.Copies[0].From)
+		orders := ordersUntil(r.Orders, r.Repeats, customer, d.Copies[0].From)
 		i := slices.IndexFunc(all, func(u Use) bool {
-			same := u.Name() == d.Name() || len(orders) != 1 && r.OneKind(u.Name(), d.Name())
+			same := u.Name() == d.Name() || (len(orders) != 1 && r.Opened.OneKind(u.Name(), d.Name()))
 			return u.Promise.Recipient == customer && same
 		})
 		switch {
@@ -68,33 +67,33 @@ func (r *Run) Uses() (all []Use) {
 		}
 	}
 	all = slices.DeleteFunc(all, func(u Use) bool { // a later order may replace the token although its own email has not come
-		orders := r.ordersUntil(u.Promise.Recipient, r.Closed)
+		orders := ordersUntil(r.Orders, r.Repeats, u.Promise.Recipient, r.Closed)
 		return len(orders) > 1 && orders[len(orders)-1].From > u.newest().From
 	})
-	all = r.splitAtRepeats(all)
-	r.addOpens(all)
+	all = splitAtRepeats(r.Repeats, r.Opens, all)
+	addOpens(r.Opens, all)
 	return all
 }
 
 // openedBeforeRepeat returns the tries of some copies that came before their customer's failed order was sent again.
-func (r *Record) openedBeforeRepeat(customer string, copies []Attempt) []record.Open {
-	p, repeated := Find(r.Repeats, func(p record.Repeat) bool { return p.Email == customer && p.When == record.AfterFailure })
-	return Filter(r.Opens, func(o record.Open) bool {
+func openedBeforeRepeat(repeats []record.Repeat, opens []record.Open, customer string, copies []Attempt) []record.Open {
+	p, repeated := Find(repeats, func(p record.Repeat) bool { return p.Email == customer && p.When == record.AfterFailure })
+	return Filter(opens, func(o record.Open) bool {
 		return repeated && o.From < p.From && slices.ContainsFunc(copies, func(a Attempt) bool { return a.ID == o.Row })
 	})
 }
 
 // UsedBeforeRepeat reports whether an email of a failed order had worked before the order was sent again.
-func (r *Record) UsedBeforeRepeat(customer string) bool {
+func UsedBeforeRepeat(r *Record, customer string) bool {
 	own := Filter(r.Rows, func(a Attempt) bool { return RecipientOf(a) == customer })
-	return slices.ContainsFunc(r.openedBeforeRepeat(customer, own), worked)
+	return slices.ContainsFunc(openedBeforeRepeat(r.Repeats, r.Opens, customer, own), worked)
 }
 
 // splitAtRepeats makes a use of its own from the copies that had failed before their order was sent again, so that
 // a later copy does not make up for them.
-func (r *Record) splitAtRepeats(uses []Use) (all []Use) {
+func splitAtRepeats(repeats []record.Repeat, opens []record.Open, uses []Use) (all []Use) {
 	for _, u := range uses {
-		tries := r.openedBeforeRepeat(u.Promise.Recipient, u.AllCopies)
+		tries := openedBeforeRepeat(repeats, opens, u.Promise.Recipient, u.AllCopies)
 		if len(tries) == 0 || slices.ContainsFunc(tries, worked) {
 			all = append(all, u)
 			continue
@@ -110,23 +109,23 @@ func (r *Record) splitAtRepeats(uses []Use) (all []Use) {
 	return all
 }
 
-func (r *Record) ordersUntil(customer string, at int64) []record.Order {
-	own := Filter(r.Orders, func(o record.Order) bool { return o.Email == customer && o.From <= at })
-	if p, _ := LastRepeat(r.Repeats, customer, at); p.InPlaceOf != "" {
+func ordersUntil(orders []record.Order, repeats []record.Repeat, customer string, at int64) []record.Order {
+	own := Filter(orders, func(o record.Order) bool { return o.Email == customer && o.From <= at })
+	if p, _ := LastRepeat(repeats, customer, at); p.InPlaceOf != "" {
 		own = append(own, p.Order)
 	}
 	return own
 }
 
 // addOpens also counts an email as working if its link or code worked in another one: it may work only once.
-func (r *Record) addOpens(all []Use) {
+func addOpens(opens []record.Open, all []Use) {
 	of, spent := map[int64]*Use{}, map[[2]string]bool{}
 	for i, u := range all {
 		for _, a := range u.AllCopies {
 			of[a.ID] = &all[i]
 		}
 	}
-	for _, o := range r.Opens {
+	for _, o := range opens {
 		if u := of[o.Row]; u != nil {
 			value := [2]string{u.Promise.Recipient, strings.TrimSpace(o.Link + " " + o.Code)}
 			u.Opens, u.works = append(u.Opens, o), u.works || worked(o) || spent[value]
@@ -135,14 +134,10 @@ func (r *Record) addOpens(all []Use) {
 	}
 }
 
-// OneKind compares two subjects.
-func (m *Model) OneKind(a, b string) bool {
-	return !m.Opened.severalKinds || Shape(a) == Shape(b) || shareKind(m.Kinds, Shape(a), Shape(b))
-}
-
-// opened is what the command open has shown without a fault.
-type opened struct {
-	severalKinds bool // a customer gets more than one email
+// Opened is what the command open has shown without a fault.
+type Opened struct {
+	kinds        []Kind // see [Model.Kinds]
+	severalKinds bool   // a customer gets more than one email
 	// Usable has a subject of each kind that has worked, unusable an email of each other kind.
 	Usable   []string
 	Unusable []Use
@@ -153,9 +148,14 @@ type opened struct {
 	followUps map[[2]string]bool
 }
 
+// OneKind compares two subjects.
+func (o *Opened) OneKind(a, b string) bool {
+	return !o.severalKinds || Shape(a) == Shape(b) || shareKind(o.kinds, Shape(a), Shape(b))
+}
+
 // IsUsable reports whether open has worked for such an email without a fault.
-func (m *Model) IsUsable(subject string) bool {
-	return slices.ContainsFunc(m.Opened.Usable, func(other string) bool { return m.OneKind(subject, other) })
+func (o *Opened) IsUsable(subject string) bool {
+	return slices.ContainsFunc(o.Usable, func(other string) bool { return o.OneKind(subject, other) })
 }
 
 func (m *Model) learnOpens(runs []*Record) {
@@ -163,30 +163,32 @@ func (m *Model) learnOpens(runs []*Record) {
 		return
 	}
 	o := &m.Opened
+	o.kinds = m.Kinds
 	for _, promises := range m.Usual {
 		o.severalKinds = o.severalKinds || len(promises) > 1
 	}
 	var all []Use
 	for _, r := range runs {
-		uses := m.Read(r.Unswept()).Uses()
-		all, o.Lifetimes = append(all, uses...), append(o.Lifetimes, r.Survived(uses)...)
+		uses := Uses(m.Read(r.Unswept()))
+		all = append(all, uses...)
+		o.Lifetimes = append(o.Lifetimes, Survived(r, uses)...)
 	}
 	for _, u := range all {
-		if u.works && !m.IsUsable(u.Name()) {
+		if u.works && !o.IsUsable(u.Name()) {
 			o.Usable = append(o.Usable, u.Name())
 		}
 	}
 	for _, u := range all {
-		if u.Failed() && !m.IsUsable(u.Name()) && !slices.ContainsFunc(o.Unusable, func(v Use) bool { return m.OneKind(u.Name(), v.Name()) }) {
+		if u.Failed() && !o.IsUsable(u.Name()) && !slices.ContainsFunc(o.Unusable, func(v Use) bool { return o.OneKind(u.Name(), v.Name()) }) {
 			o.Unusable = append(o.Unusable, u)
 		}
 	}
 	o.followUps = map[[2]string]bool{}
 	for _, r := range runs {
-		follows := r.followsOpen()
+		follows := followsOpen(r)
 		for _, a := range r.Rows {
 			if a.Stored && follows(a) {
-				o.followUps[r.shapes(a)] = true
+				o.followUps[shapesOf(r.Contents, a)] = true
 			}
 			if r.Controls != nil && slices.ContainsFunc(r.Controls.Spoiled, func(try record.Open) bool { return try.Row == a.ID && worked(try) }) {
 				o.Unproven = append(o.Unproven, a.Subject)
@@ -195,13 +197,13 @@ func (m *Model) learnOpens(runs []*Record) {
 	}
 }
 
-func (r *Record) shapes(a Attempt) [2]string {
-	return [2]string{Shape(a.Subject), r.Contents[a.ID].Shape}
+func shapesOf(contents map[int64]record.Content, a Attempt) [2]string {
+	return [2]string{Shape(a.Subject), contents[a.ID].Shape}
 }
 
 // followsOpen tells, in a run without a fault, the emails that open has caused: those of a new kind that
 // came after it, and before the next step of the clock.
-func (r *Record) followsOpen() func(Attempt) bool {
+func followsOpen(r *Record) func(Attempt) bool {
 	after := func(a Attempt) bool {
 		return slices.ContainsFunc(r.Opens, func(o record.Open) bool { return o.From < a.From && r.ClockAhead(o.From) == r.ClockAhead(a.From) })
 	}
@@ -209,28 +211,17 @@ func (r *Record) followsOpen() func(Attempt) bool {
 	for _, a := range r.Rows {
 		unswept := r.Swept == 0 || a.From < r.Swept
 		if unswept && a.Stored && !after(a) {
-			usual[r.shapes(a)] = true
+			usual[shapesOf(r.Contents, a)] = true
 		}
 	}
-	return func(a Attempt) bool { return after(a) && !usual[r.shapes(a)] }
-}
-
-// setFollowUpsAside takes from a run the emails that open has caused. No order has promised them.
-func (r *Run) setFollowUpsAside() {
-	if len(r.Opens) == 0 {
-		return
-	}
-	for recipient, emails := range r.Emails {
-		r.Emails[recipient] = slices.DeleteFunc(emails, func(e *Email) bool {
-			return e.Copies[0].From > r.Opens[0].From && r.Opened.followUps[r.shapes(e.Copies[0])]
-		})
-	}
+	return func(a Attempt) bool { return after(a) && !usual[shapesOf(r.Contents, a)] }
 }
 
 // ToOpen returns, for each email that has not worked yet, the copies with fewer tries than maxTries, the newest first.
 // The last customer comes first too: then an earlier email that works shows that a later one has not expired.
 func (m *Model) ToOpen(r *Record, maxTries int) (all [][]Attempt) {
-	uses, began := m.Read(r).Uses(), map[string]int64{}
+	uses := Uses(m.Read(r))
+	began := map[string]int64{}
 	for _, u := range slices.Backward(uses) {
 		began[u.Promise.Recipient] = u.AllCopies[0].From
 	}
@@ -238,7 +229,7 @@ func (m *Model) ToOpen(r *Record, maxTries int) (all [][]Attempt) {
 		return cmp.Or(cmp.Compare(began[b.Promise.Recipient], began[a.Promise.Recipient]), cmp.Compare(a.Shape, b.Shape))
 	})
 	for _, u := range uses {
-		worthTrying := r.FaultFree() || m.IsUsable(u.Name())
+		worthTrying := r.FaultFree() || m.Opened.IsUsable(u.Name())
 		decided := u.works || u.Hung() || u.BeforeRepeat
 		if decided || !worthTrying {
 			continue
@@ -271,22 +262,22 @@ type Ages struct {
 }
 
 // orderedAt is when the order of a copy began and ended, or when the clock made it due.
-func (m *Model) orderedAt(r *Record, a Attempt) (from, to int64) {
+func orderedAt(delay time.Duration, r *Record, a Attempt) (from, to int64) {
 	from, to = r.Began, r.Ordered
-	if own := r.ordersUntil(RecipientOf(a), a.From); len(own) > 0 {
+	if own := ordersUntil(r.Orders, r.Repeats, RecipientOf(a), a.From); len(own) > 0 {
 		from, to = own[0].From, own[len(own)-1].To
 	}
 	for _, s := range r.Steps {
-		if s.Ahead <= m.Delay && s.At < a.From {
+		if s.Ahead <= delay && s.At < a.From {
 			from, to = s.At, s.At
 		}
 	}
 	return from, min(to, a.From)
 }
 
-func (r *Run) AgesOf(u Use) (age Ages) {
+func AgesOf(r *Run, u Use) (age Ages) {
 	first := u.AllCopies[0]
-	from, made := r.orderedAt(r.Record, first)
+	from, made := orderedAt(r.Delay, r.Record, first)
 	if tried := r.AttemptsOf(u.Delivery)[0]; tried.From < first.From { // the first attempt may have made the token
 		made = max(made, tried.From)
 	}
@@ -307,7 +298,7 @@ func (r *Run) AgesOf(u Use) (age Ages) {
 }
 
 // Survived returns, for each shape of a subject, the greatest age at which an email has worked.
-func (r *Record) Survived(uses []Use) []record.Lifetime {
+func Survived(r *Record, uses []Use) []record.Lifetime {
 	oldest := map[string]record.Lifetime{}
 	for _, u := range uses {
 		for _, a := range u.AllCopies {
@@ -324,10 +315,10 @@ func (r *Record) Survived(uses []Use) []record.Lifetime {
 // Lifetime is between two ages; fails is 0 if no email was seen to expire.
 type Lifetime struct{ Works, Fails time.Duration }
 
-func (m *Model) LifetimeOf(subject string, known []record.Lifetime) (l Lifetime) {
+func (o *Opened) LifetimeOf(subject string, known []record.Lifetime) (l Lifetime) {
 	for _, k := range known {
 		switch {
-		case !m.OneKind(subject, k.Subject):
+		case !o.OneKind(subject, k.Subject):
 		case k.Works:
 			l.Works = max(l.Works, k.Age)
 		case l.Fails == 0 || k.Age < l.Fails:
@@ -349,14 +340,15 @@ type Probe struct {
 // Sample returns an unopened email for a probe, and its age now. It returns false if none is left, or if the
 // run has answered the probe already.
 func (m *Model) Sample(r *Record, p Probe) (a Attempt, age time.Duration, ok bool) {
-	if l := m.LifetimeOf(p.Subject, m.MeasuredLifetimes(r)); l.Fails > 0 || l.Works >= p.Age {
+	if l := m.Opened.LifetimeOf(p.Subject, MeasuredLifetimes(m.Read(r))); l.Fails > 0 || l.Works >= p.Age {
 		return Attempt{}, 0, false
 	}
 	for _, copies := range m.ToOpen(r, 1) {
-		if a = copies[0]; m.OneKind(p.Subject, a.Subject) {
+		a = copies[0]
+		if m.Opened.OneKind(p.Subject, a.Subject) {
 			from := a.DotAt
 			if p.AtMost {
-				from, _ = m.orderedAt(r, a)
+				from, _ = orderedAt(m.Delay, r, a)
 			}
 			return a, r.Elapsed(from, r.Closed), true
 		}
@@ -365,33 +357,13 @@ func (m *Model) Sample(r *Record, p Probe) (a Attempt, age time.Duration, ok boo
 }
 
 // MeasuredLifetimes is what the run of some probes has shown.
-func (m *Model) MeasuredLifetimes(rec *Record) []record.Lifetime {
-	r := m.Read(rec)
-	uses := r.Uses()
-	all := r.Survived(uses)
+func MeasuredLifetimes(r *Run) []record.Lifetime {
+	uses := Uses(r)
+	all := Survived(r.Record, uses)
 	for _, u := range uses {
 		if u.Failed() && !u.Last().Hung {
-			all = append(all, record.Lifetime{Subject: u.Name(), Age: r.AgesOf(u).MaxAge})
+			all = append(all, record.Lifetime{Subject: u.Name(), Age: AgesOf(r, u).MaxAge})
 		}
 	}
 	return all
-}
-
-// LastBreak is when a process or a service was last broken before an instant, 0 if none was.
-func (r *Record) LastBreak(before int64) (at int64) {
-	for _, e := range r.Events {
-		if e.At < before && Healthy([]application.Event{e}, e.At, before) == 0 {
-			at = max(at, e.At)
-		}
-	}
-	for _, c := range r.injectedCases() {
-		at = max(at, c.From)
-	}
-	return at
-}
-
-// OpensAgain reports whether an email has worked since the last break before an instant, if there was one.
-func (r *Record) OpensAgain(before int64) bool {
-	broken := r.LastBreak(before)
-	return broken == 0 || slices.ContainsFunc(r.Opens, func(o record.Open) bool { return worked(o) && o.From > broken })
 }

@@ -2,7 +2,8 @@
 // which attempts belong to each, what was broken when, and what a sender could know. It decides no verdict.
 //
 // A [Model] is learned from the runs without a fault. [Model.Read] gives the [Run] that the checks of package judge
-// read. Only this package parses labels, commands and the formats of older records. It reads no file, no network
+// read. A question about one subject, such as a flood or a queued retry, is a function or a type in that subject's file.
+// Only this package parses labels, commands and the formats of older records. It reads no file, no network
 // and no clock.
 package facts
 
@@ -16,6 +17,7 @@ import (
 
 	"mailproof/apptest/application"
 	"mailproof/apptest/faults"
+	"mailproof/apptest/joblog"
 	"mailproof/apptest/record"
 )
 
@@ -91,24 +93,24 @@ func (r *Record) CancelOf(address string) (record.Cancel, bool) {
 }
 
 // CommandAtStep repeats the run for one step or service only; "" if there is none, or the run was already that.
-func (r *Record) CommandAtStep(label string) string {
-	if label == "" || r.Command == "" || strings.Contains(r.Command, " --step ") {
+func CommandAtStep(command string, label string) string {
+	if label == "" || command == "" || strings.Contains(command, " --step ") {
 		return ""
 	}
-	return r.Command + " --step '" + strings.ReplaceAll(label, "'", `'\''`) + "'"
+	return command + " --step '" + strings.ReplaceAll(label, "'", `'\''`) + "'"
 }
 
 // CommandWithin repeats the run with another within; "" if its command is not known.
-func (r *Record) CommandWithin(within time.Duration) string {
-	if r.Command == "" {
+func CommandWithin(line string, within time.Duration) string {
+	if line == "" {
 		return ""
 	}
-	command, _, _ := strings.Cut(r.Command, " --within ")
+	command, _, _ := strings.Cut(line, " --within ")
 	return fmt.Sprintf("%s --within %.0fm", command, within.Minutes())
 }
 
 // CancelStepOf is the label of the step at which a customer cancelled, "" if there is none.
-func (r *Record) CancelStepOf(customer string) string {
+func CancelStepOf(r *Record, customer string) string {
 	c, _ := r.CancelOf(customer)
 	_, label, _ := strings.Cut(c.Step, " ") // before or after
 	return label
@@ -223,4 +225,93 @@ func (r *Record) ExpectLists(customer string) bool {
 // lists reports whether expect has printed such a line, last or at another time.
 func (r *Record) lists(is func(record.Line) bool) bool {
 	return slices.ContainsFunc(r.Listed, is) || slices.ContainsFunc(r.Unlisted, is)
+}
+
+// Defers reports whether the mail server gives a recipient 450 until the other emails have arrived.
+func (r *Record) Defers(recipient string) bool {
+	return r.Deferral != nil && r.Deferral.Recipient == recipient
+}
+
+// BehindDead reports whether a customer has ordered after many dead addresses.
+func (r *Record) BehindDead(customer string) bool { return r.Dead != nil && r.Dead.Good == customer }
+
+// Touched returns the first attempt that a rule of the mail server has affected.
+func (r *Record) Touched() (Attempt, bool) {
+	return Find(slices.SortedStableFunc(slices.Values(r.Rows), ByTime), func(a Attempt) bool { return a.Fault != "" })
+}
+
+// ConnectionOf returns that of an attempt, if the record has it.
+func (r *Record) ConnectionOf(a Attempt) (Connection, bool) {
+	return Find(r.Connections, func(c Connection) bool { return c.Session == a.Session && len(c.Lines) > 0 })
+}
+
+// WentOn reports whether the sender of an attempt has used its connection afterwards.
+func (r *Record) WentOn(a Attempt) bool {
+	return slices.Contains(r.Quit, a.Session) || slices.ContainsFunc(r.Rows, func(b Attempt) bool { return b.Session == a.Session && b.From >= a.To })
+}
+
+// LastBreak is when a process or a service was last broken before an instant, 0 if none was.
+func (r *Record) LastBreak(before int64) (at int64) {
+	for _, e := range r.Events {
+		if e.At < before && Healthy([]application.Event{e}, e.At, before) == 0 {
+			at = max(at, e.At)
+		}
+	}
+	for _, c := range r.injectedCases() {
+		at = max(at, c.From)
+	}
+	return at
+}
+
+// OpensAgain reports whether an email has worked since the last break before an instant, if there was one.
+func (r *Record) OpensAgain(before int64) bool {
+	broken := r.LastBreak(before)
+	return broken == 0 || slices.ContainsFunc(r.Opens, func(o record.Open) bool { return worked(o) && o.From > broken })
+}
+
+// aheadOfSender is [Record.ClockAhead], if the application may follow the steps.
+func (r *Record) aheadOfSender(at int64) time.Duration {
+	if !r.ClockMayFollow() {
+		return 0
+	}
+	return r.ClockAhead(at)
+}
+
+// delayOf is how long after its write a job is due, 0 if it does not show that.
+func (r *Record) delayOf(j joblog.Job) time.Duration {
+	return cmp.Or(j.TTL, max(0, j.Due-r.aheadOfSender(j.At)).Round(time.Second))
+}
+
+// Unswept is a run without a fault, but without what moving the clock has caused by the way.
+func (r Record) Unswept() *Record {
+	r.Rows, _ = r.split()
+	r.Steps = slices.DeleteFunc(slices.Clone(r.Steps), func(s record.Step) bool { return r.Swept > 0 && s.At >= r.Swept })
+	return &r
+}
+
+// split separates the awaited attempts of a run without a fault from reminders. If the clock was moved
+// for some missing emails, those are awaited that expect names, or that others had got before.
+func (r *Record) split() (awaited, later []Attempt) {
+	before, kinds := map[string][]string{}, []Kind(nil)
+	for _, a := range r.Rows {
+		if a.Stored && r.ClockAhead(a.From) == 0 {
+			before[RecipientOf(a)], kinds = append(before[RecipientOf(a)], a.Subject), append(kinds, Kind(Shape(a.Subject)))
+		}
+	}
+	kinds = append(kinds, families(before)...)
+	followsOpen := followsOpen(r)
+	for _, a := range r.Rows {
+		own := Shape(a.Subject)
+		switch {
+		case followsOpen(a):
+		case r.Swept > 0 && a.From > r.Swept:
+			later = append(later, a)
+		case r.ClockAhead(a.From) == 0, len(before) < Several && before[RecipientOf(a)] == nil, slices.Contains(r.Listed, record.Line{Recipient: RecipientOf(a), Name: a.Subject}),
+			FitsAny(kinds, own) && !slices.ContainsFunc(before[RecipientOf(a)], func(s string) bool { return Shape(s) == own }):
+			awaited = append(awaited, a)
+		default:
+			later = append(later, a)
+		}
+	}
+	return awaited, later
 }

@@ -8,25 +8,9 @@ import (
 	"mailproof/apptest/record"
 )
 
-// WithBackoff returns the model for a run with this [record.Record.Backoff].
-func (m *Model) WithBackoff(backoff time.Duration) *Model {
-	if backoff == m.backoff {
-		return m
-	}
-	extended := *m
-	extended.Within += backoff - m.backoff
-	extended.backoff = backoff
-	return &extended
-}
-
-// Touched returns the first attempt that a rule of the mail server has affected.
-func (r *Record) Touched() (Attempt, bool) {
-	return Find(slices.SortedStableFunc(slices.Values(r.Rows), ByTime), func(a Attempt) bool { return a.Fault != "" })
-}
-
 // brokenUntil is the instant after which an order shows whether the application has recovered. A flood, and a rule
 // that stays at the mail server, have no end: they count from their first effect.
-func (r *Record) brokenUntil() int64 {
+func brokenUntil(r *Record) int64 {
 	if r.Flood != nil {
 		return r.Flood.From
 	}
@@ -40,7 +24,7 @@ func (r *Record) brokenUntil() int64 {
 // ordersAfterFault leaves out those that cause no email anyway.
 func (m *Model) ordersAfterFault(r *Record) []record.Order {
 	byAddress := slices.ContainsFunc(r.Orders, func(o record.Order) bool { return m.IsCustomer(o.Email) })
-	since := r.brokenUntil()
+	since := brokenUntil(r)
 	return Filter(r.Orders, func(o record.Order) bool {
 		return o.From > since && o.To != 0 && !r.Refuses(o.Email) && (m.IsCustomer(o.Email) || !byAddress)
 	})
@@ -67,14 +51,4 @@ func (m *Model) StillFailing(r *Record) ([]record.Order, time.Duration) {
 func FirstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	return line
-}
-
-// Recovered reports whether a new order has succeeded after the fault and after an instant, and its email has arrived.
-func (r *Run) Recovered(after int64) bool {
-	return slices.ContainsFunc(r.ordersAfterFault(r.Record), func(o record.Order) bool {
-		own := func(d Delivery) bool {
-			return d.Promise.Recipient == o.Email || !r.IsCustomer(o.Email) && r.AttemptsOf(d)[0].From > o.From
-		}
-		return !failed(o) && o.From > after && slices.ContainsFunc(r.Arrived(), own)
-	})
 }

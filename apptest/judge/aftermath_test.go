@@ -14,8 +14,8 @@ import (
 	"mailproof/apptest/faults"
 	"mailproof/apptest/fixture"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/harness/verify"
-	"mailproof/reports"
 )
 
 // failInsert lets a statement fail some times with the same values.
@@ -117,7 +117,7 @@ func TestASenderThatWentOnIsCountedFromANamedMomentAndByRecipient(t *testing.T) 
 				s.by("worker", "smtp", 2)
 			}
 		}))
-		i := slices.IndexFunc(f.Emails, func(m reports.ApplicationMail) bool { return m.Recipient == customer(1) })
+		i := slices.IndexFunc(f.Emails, func(m result.Mail) bool { return m.Recipient == customer(1) })
 		require.Contains(t, f.Emails[i].Next, fmt.Sprintf("worker went on %s, and sent email to %d recipients", when, f.Expected-1))
 	}
 }
@@ -244,8 +244,8 @@ func TestWhatFollowedALossEndsAtTheNextFault(t *testing.T) {
 func TestTheRejectionAfterALongOutageIsTheNextFault(t *testing.T) {
 	l, r := tell(1, Settings{}, probed(nil, func(*story) {}))
 	run := facts.ModelOf(l).Read((*facts.Record)(&r))
-	rejection, _ := run.ProbeRejection()
+	rejection, _ := facts.ProbeRejection(run.Record, run.History)
 	inOutage := facts.Attempt{From: run.Cases[0].To}
-	require.Equal(t, rejection.From, run.WindowOfLoss(customer(2), []facts.Attempt{inOutage}).Until)
-	require.False(t, run.WindowOfLoss(customer(3), []facts.Attempt{rejection}).Ends())
+	require.Equal(t, rejection.From, facts.WindowOfLoss(run, customer(2), []facts.Attempt{inOutage}).Until)
+	require.False(t, facts.WindowOfLoss(run, customer(3), []facts.Attempt{rejection}).Ends())
 }

@@ -7,7 +7,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // check changes nothing, and knows neither allow nor the baseline.
@@ -52,7 +52,7 @@ func delayOf(r *facts.Run, d facts.Delivery, ended int64) delay {
 	began := min(r.AttemptsOf(d)[0].From, ended)
 	own := delay{overdue: r.WithinWritten && facts.Since(arrived, ended) > r.Within, took: facts.Since(arrived, began), real: facts.Since(arrived, began)}
 	afterStep := r.ClockAhead(arrived) > r.ClockAhead(ended) && r.ClockMayFollow()
-	if afterStep && r.Elapsed(ended, arrived) > min(r.Within, facts.RealEnd) && !r.CameOnTime(d) {
+	if afterStep && r.Elapsed(ended, arrived) > min(r.Within, facts.RealEnd) && !facts.QueuesOf(r).CameOnTime(d, r.AttemptsOf(d)) {
 		own.stepped, own.took = true, r.Elapsed(began, arrived)
 	}
 	return own
@@ -80,7 +80,7 @@ func checkDelays(r *facts.Run) (all []finding) {
 	ended := r.FaultEnded()
 	for _, d := range r.Arrived() {
 		if late := delayOf(r, d, ended); late.overdue {
-			all = append(all, findingIn(r, d, overdue, because(tooLate, late.String()), reports.MailDelayed))
+			all = append(all, findingIn(r, d, overdue, because(tooLate, late.String()), result.MailDelayed))
 		}
 	}
 	return all
@@ -88,18 +88,20 @@ func checkDelays(r *facts.Run) (all []finding) {
 
 func checkUnexpected(r *facts.Run) []finding {
 	return facts.Map(r.Unexpected, func(e *facts.Email) finding {
-		return newFinding(r, unwanted, whyUnexpected(r, e), reports.MailUnexpected, e.Recipient, e.Subject, e.Copies)
+		return newFinding(r, unwanted, whyUnexpected(r, e), result.MailUnexpected, e.Recipient, e.Subject, e.Copies)
 	})
 }
 
-var changeExemptions = exemptions[facts.Delivery]{{"subject-only-extended", (*facts.Run).OnlyExtended}}
+var changeExemptions = exemptions[facts.Delivery]{
+	{"subject-only-extended", func(r *facts.Run, d facts.Delivery) bool { return facts.OnlyExtended(r.Model, d) }},
+}
 
 // checkChanged finds the emails that arrived with a subject which matches nothing, in place of a promised one.
 func checkChanged(r *facts.Run) []finding {
 	return changeExemptions.findings(r, facts.Filter(r.Deliveries, func(d facts.Delivery) bool { return d.Changed }), func(d facts.Delivery) finding {
 		original := facts.Delivery{Promise: d.Promise}
 		c := because(emailChanged, fmt.Sprintf("its subject should be %q, and is %q", original.Name(), d.Name()))
-		f := findingIn(r, d, unwanted, c.formerly(whyMissing(r, original, nil).id), reports.MailUnexpected)
+		f := findingIn(r, d, unwanted, c.formerly(whyMissing(r, original, nil).id), result.MailUnexpected)
 		f.about, f.mayCome = d.Email, r.PendingJobs() > 0
 		return f
 	})
@@ -150,7 +152,7 @@ func checkOrders(r *facts.Run) []finding {
 
 func whyUnexpected(r *facts.Run, e *facts.Email) cause {
 	switch {
-	case r.MeantFor(e) != "":
+	case facts.MeantFor(r, e) != "":
 		return because(wrongRecipient, e.Why)
 	case !r.OrderFailed(e.Recipient) || r.Cancelled[e.Recipient] || len(r.Promises[e.Recipient]) > 0:
 		return because(unlisted, e.Why)

@@ -6,7 +6,7 @@ import (
 
 	"mailproof/apptest/content"
 	"mailproof/apptest/facts"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // withReminders is the whole run: one without a fault is judged without what moving the clock caused.
@@ -22,7 +22,7 @@ func withReminders(r *facts.Run) *facts.Run {
 // checkContent looks into each email that arrived. An email has one finding at most.
 func checkContent(r *facts.Run) (all []finding) {
 	r = withReminders(r)
-	messages := r.Messages()
+	messages := facts.Messages(r)
 	contents := facts.ContentsOf(facts.Filter(messages, func(s *facts.Message) bool { return r.HasOwnEmails(s.Recipient) }))
 	held, retries, piled := content.HoldersOf(contents, content.Anywhere), retriesOf(r, messages), content.PiledFiles(contents)
 	tokens, reported := content.TokenHolders(facts.ContentsOf(messages)), map[*facts.Email]bool{}
@@ -70,7 +70,7 @@ func findingInMessage(r *facts.Run, s *facts.Message, c cause) finding {
 	if len(attempts) > 1 {
 		c.detail = fmt.Sprintf("in attempt %d, %s", 1+slices.IndexFunc(attempts, func(a facts.Attempt) bool { return a.ID == s.Attempt.ID }), c.detail)
 	}
-	f := newFinding(r, unwanted, c, reports.MailUnexpected, s.Of.Recipient, s.Of.Subject, attempts)
+	f := newFinding(r, unwanted, c, result.MailUnexpected, s.Of.Recipient, s.Of.Subject, attempts)
 	f.about = s.Of
 	return f
 }

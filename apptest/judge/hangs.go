@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
+	"mailproof/apptest/result"
 	"mailproof/internal/plural"
-	"mailproof/reports"
 )
 
 var hangExemptions = exemptions[facts.Hang]{
@@ -19,7 +19,7 @@ var hangExemptions = exemptions[facts.Hang]{
 // checkHangs finds the orders that mailproof had to kill, long after their last reason to wait. One whose connection
 // was seen to end fails the run. The others wait behind it, or leave the run undecided.
 func checkHangs(r *facts.Run) []finding {
-	hangs := facts.Filter(r.Hangs(), func(h facts.Hang) bool { return h.Hung })
+	hangs := facts.Filter(facts.Hangs(r), func(h facts.Hang) bool { return h.Hung })
 	ownEnded := func(h facts.Hang) bool {
 		p, met := r.CaseOf(h.Email)
 		stepFailed := met && p.Fails() && p.InOrder()
@@ -38,7 +38,7 @@ func checkHangs(r *facts.Run) []finding {
 			c.detail = "the order had still not ended " + About(h.Lasted()) + " after the fault, and mailproof killed it; none of its connections was seen to end"
 			class = inconclusive
 		}
-		return newFinding(r, class, inCase(r, h.Email, c).in(""), reports.MailOrderHangs, h.Email, "", h.Attempts)
+		return newFinding(r, class, inCase(r, h.Email, c).in(""), result.MailOrderHangs, h.Email, "", h.Attempts)
 	})
 	return append(withoutRepeats(all), workloadHangs(r)...)
 }

@@ -25,9 +25,9 @@ func extentOf(r *facts.Run, found []finding) string {
 	case 0:
 		return whichOrders(r, found)
 	case len(found):
-		return fmt.Sprintf("Only %s could be compared; others may be affected.", nameCustomers(r.AloneCustomers()))
+		return fmt.Sprintf("Only %s could be compared; others may be affected.", nameCustomers(facts.AloneCustomers(r.AloneEmails)))
 	}
-	return fmt.Sprintf("%s Some values could be compared only for %s.", whichOrders(r, found), nameCustomers(r.AloneCustomers()))
+	return fmt.Sprintf("%s Some values could be compared only for %s.", whichOrders(r, found), nameCustomers(facts.AloneCustomers(r.AloneEmails)))
 }
 
 func isSampled(f finding) bool { return f.sampled }
@@ -113,14 +113,15 @@ func (p *copyPattern) add(r *facts.Run, own []facts.Attempt, first, second facts
 			*n++
 		}
 	}
-	one, other := r.SenderOf(first), r.SenderOf(second)
+	one := r.Senders.Of(first)
+	other := r.Senders.Of(second)
 	known, withID := one != facts.Sender{} && other != facts.Sender{}, first.MessageID != "" && second.MessageID != ""
 	p.pairs++
 	p.senders = union(p.senders, one.String(), other.String())
 	p.gaps = append(p.gaps, facts.Since(second.From, first.From))
 	count(&p.known, known)
 	count(&p.otherSender, known && one != other)
-	count(&p.atOnce, r.AtOnce(first, second))
+	count(&p.atOnce, r.Senders.AtOnce(first, second))
 	count(&p.oneConnection, first.Session == second.Session)
 	count(&p.withID, withID)
 	count(&p.sameID, withID && first.MessageID == second.MessageID)
@@ -180,7 +181,7 @@ func (j *judgement) compareRetries(f finding) string {
 		return ""
 	}
 	own := f.attempts[0]
-	if !j.RejectedForNow(own) || len(j.UnnamedAfter(own.From)) > 0 { // such an attempt may be its retry
+	if !j.RejectedForNow(own) || len(facts.UnnamedAfter(j.History, own.From)) > 0 { // such an attempt may be its retry
 		return ""
 	}
 	var retried []string

@@ -13,8 +13,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"mailproof/apptest"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/record"
+	"mailproof/apptest/result"
+	"mailproof/apptest/testreport"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
 	"mailproof/reports"
@@ -73,15 +75,15 @@ func TestCheckNamesOnlyAReportThatItWrote(t *testing.T) {
 }
 
 // runOfTest saves the records of a case as "mailproof test" does.
-func runOfTest(t *testing.T, name string) (string, reports.Application) {
+func runOfTest(t *testing.T, name string) (string, result.Application) {
 	t.Helper()
 	packed, err := os.ReadFile(filepath.Join("..", "..", "apptest", "judge", "testdata", "records", name+".json.gz"))
 	require.NoError(t, err)
 	text, err := gzip.NewReader(strings.NewReader(string(packed)))
 	require.NoError(t, err)
 	var run struct {
-		Learned apptest.Learned
-		Records []apptest.Record
+		Learned record.Learned
+		Records []record.Record
 	}
 	require.NoError(t, json.NewDecoder(text).Decode(&run))
 	dir := t.TempDir()
@@ -95,9 +97,9 @@ func runOfTest(t *testing.T, name string) (string, reports.Application) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), body, 0o644))
 	}
-	result := judge.Conclude(run.Learned, run.Records)
-	require.NoError(t, reports.WriteApplication(dir, result))
-	return dir, result
+	res := judge.Conclude(run.Learned, run.Records)
+	require.NoError(t, testreport.Write(dir, res))
+	return dir, res
 }
 
 func TestCheckEvaluatesTheRecordsOfATestAgain(t *testing.T) {
