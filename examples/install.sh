@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the libraries of the examples, each into its own folder: install.sh [NAME...]
+# Installs the libraries of the examples, each into its own folder, or as the Debian packages of its apt.txt: install.sh [NAME...]
 set -euo pipefail
 cd "$(dirname "$0")"
 for name in "${@:-*/}"; do
@@ -15,6 +15,9 @@ for name in "${@:-*/}"; do
 				go build -o app .
 			elif [ -f pom.xml ]; then
 				mvn --quiet --batch-mode package
+			elif [ -f apt.txt ]; then
+				mapfile -t packages <apt.txt
+				dpkg --verify "${packages[@]}" &>/dev/null || go run ../../harness/internal/apt/aptinstall "${packages[@]}"
 			fi
 		)
 		echo "${folder%/} is ready"
