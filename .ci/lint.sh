@@ -53,7 +53,7 @@ imports() {
   grep ' mailproof/' <<<"$edges" | awk '
     $1 ~ /^mailproof\/system/ && $2 !~ /^mailproof\/(system|internal)\// { print $1 " must not import " $2 ": the system does not know its harness" }
     $2 == "mailproof/internal/testwait" && $1 !~ /test$/ { print $1 " must not import " $2 ", except in its tests" }
-    $1 ~ /apptest\/(judge|facts|record|baseline|content)$/ && $2 !~ /^mailproof\/(internal\/|reports$|fakes\/(ledger|decode)$|harness\/(verify|summary)$|apptest\/(facts|record|content|joblog|faults|application)$)/ { print $1 " must not import " $2 }'
+    $1 ~ /apptest\/(judge|facts|record|result|baseline|content)$/ && $2 !~ /^mailproof\/(internal\/|fakes\/(ledger|decode)$|harness\/(verify|summary)$|apptest\/(facts|record|result|content|joblog|faults|application)$)/ { print $1 " must not import " $2 }'
   # The simulations run the system's code, but expect nothing of it: from package contract they call only wire formats.
   # Their stand-in for bookingd is under test, so it may choose a key as bookingd does.
   git grep -noE '\bcontract\.[A-Z][A-Za-z]*\(' -- 'system/sim/*.go' ':!system/sim/bookingd_test.go' |
