@@ -43,8 +43,8 @@ BEGIN
 END $$;
 -- +goose StatementEnd
 
--- The transition cancel. It returns the rows that it has changed. It locks no finished row, because the retention of an
--- earlier release locks that first, and then waits for its key.
+-- The transition cancel. It returns the rows that it has changed. It locks no finished row: that has nothing to
+-- cancel, and a caller should not wait for the retention, which holds such rows while it deletes them.
 -- +goose StatementBegin
 CREATE FUNCTION cancel_rows(keys text[]) RETURNS SETOF notifications LANGUAGE plpgsql AS $$
 BEGIN
