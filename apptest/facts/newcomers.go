@@ -17,16 +17,16 @@ type newcomers struct {
 	owed []Promise
 }
 
-// findNewcomers generalises over the customers. It takes a similar email from each of them until none is left:
+// newcomersOf generalises over the customers. It takes a similar email from each of them until none is left:
 // one that all customers get is required, and any other is optional.
-func (m *Model) findNewcomers(orders []record.Order) {
-	getsNothing := func(o record.Order) bool { return m.Usual[o.Email] == nil }
+func newcomersOf(usual map[string][]Promise, orders []record.Order) newcomers {
+	getsNothing := func(o record.Order) bool { return usual[o.Email] == nil }
 	if len(orders) == 0 || slices.ContainsFunc(orders, getsNothing) {
-		return
+		return newcomers{}
 	}
 	_, domain, _ := strings.Cut(orders[0].Email, "@")
-	m.newcomers = newcomers{after: len(orders), domain: "@" + domain}
-	left := Map(orders, func(o record.Order) []Promise { return slices.Clone(m.Usual[o.Email]) })
+	n := newcomers{after: len(orders), domain: "@" + domain}
+	left := Map(orders, func(o record.Order) []Promise { return slices.Clone(usual[o.Email]) })
 	for len(left) > 0 {
 		sample := slices.MinFunc(left, func(a, b []Promise) int { return cmp.Compare(len(a), len(b)) })[0]
 		var similar []Promise
@@ -39,9 +39,10 @@ func (m *Model) findNewcomers(orders []record.Order) {
 		}
 		common := commonTo(similar)
 		common.Optional = common.Optional || len(similar) < len(orders)
-		m.newcomers.owed = append(m.newcomers.owed, common)
+		n.owed = append(n.owed, common)
 		left = Filter(left, func(own []Promise) bool { return len(own) > 0 })
 	}
+	return n
 }
 
 // commonTo keeps what all promises agree on.
@@ -63,22 +64,6 @@ func commonTo(all []Promise) Promise {
 	return common
 }
 
-// KnowsNewcomers reports whether the fault-free runs show which emails a further customer gets.
-func (m *Model) KnowsNewcomers() bool { return len(m.newcomers.owed) > 0 }
-
-func (m *Model) isNewcomer(address string) bool {
-	numbered := CustomerNumber(address) > m.newcomers.after && strings.HasSuffix(address, m.newcomers.domain)
-	return m.KnowsNewcomers() && numbered && m.Usual[address] == nil
-}
-
-// UsualOf returns the emails that a customer gets without a fault, nil for anybody else.
-func (m *Model) UsualOf(address string) []Promise {
-	if !m.isNewcomer(address) {
-		return m.Usual[address]
-	}
-	return Map(m.newcomers.owed, func(p Promise) Promise { p.Recipient = address; return p })
-}
-
 // UnprovenCustomers returns the last orders of a run, if they are by newcomers to whom nothing was sent. The
 // application may not have these customers, or may have sold out.
 func (m *Model) UnprovenCustomers(r *Record) []record.Order {
@@ -91,12 +76,9 @@ func (m *Model) UnprovenCustomers(r *Record) []record.Order {
 	return Filter(r.Orders, func(o record.Order) bool { return m.isNewcomer(o.Email) && CustomerNumber(o.Email) > last })
 }
 
-// BehindDead reports whether a customer has ordered after many dead addresses.
-func (r *Record) BehindDead(customer string) bool { return r.Dead != nil && r.Dead.Good == customer }
-
 // DeadProgress is when the application last got on with the dead addresses before the good one had its emails, 0 without
 // any. Three attempts for each count, for three minutes. It is slow if it got on later, and circles if it only repeated some.
-func (r *Run) DeadProgress() (at int64, slow, circles bool) {
+func DeadProgress(r *Run) (at int64, slow, circles bool) {
 	if r.Dead == nil || r.Dead.Good == "" {
 		return 0, false, false
 	}

@@ -114,7 +114,7 @@ func families(subjects map[string][]string) (kinds []Kind) {
 // Several is the least number of cases from which a rule is learned.
 const Several = 3
 
-// noText is the [Content.Shape] of an email whose text is empty, or only white space.
+// noText is the [record.Content.Shape] of an email whose text is empty, or only white space.
 var noText = record.ContentOf([]byte("Subject: x\r\n\r\n")).Shape
 
 // texts are the shapes of the texts that were seen without a fault, for each shape of a subject.
@@ -136,35 +136,27 @@ func textsOf(runs []record.Record) texts {
 
 // needsText reports whether an email with this subject is wrong without a text. It is not if such emails have
 // none without a fault. If the subject is new, it is not if any email has none.
-func (m *Model) needsText(subject string) bool {
+func needsText(usual texts, kinds []Kind, subject string) bool {
 	if subject == "" {
 		return true
 	}
-	seen := m.Texts[subject]
+	seen := usual[subject]
 	if seen == nil { // a name or a random word is in the subject
-		for other, texts := range m.Texts {
-			if shareKind(m.Kinds, subject, other) {
+		for other, texts := range usual {
+			if shareKind(kinds, subject, other) {
 				seen = append(seen, texts...)
 			}
 		}
 	}
 	if seen == nil {
-		seen = slices.Concat(slices.Collect(maps.Values(m.Texts))...)
+		seen = slices.Concat(slices.Collect(maps.Values(usual))...)
 	}
 	return seen != nil && !slices.Contains(seen, noText)
 }
 
-// Emptied reports whether a customer got a copy of an email without the text that it needs.
-func (r *Run) Emptied(e *Email) bool {
-	_, ordered := r.Promises[e.Recipient]
-	customer := ordered || r.GetsOwnEmails(e.Recipient)
-	empty := slices.ContainsFunc(e.Copies, func(a Attempt) bool { return r.Contents[a.ID].Shape == noText })
-	return customer && empty && r.needsText(e.Shape)
-}
-
 // ExampleOf returns the first subject of a kind that was seen without a fault.
-func (m *Model) ExampleOf(k Kind) string {
-	for _, r := range m.FaultFreeRuns {
+func ExampleOf(faultFree []*Record, k Kind) string {
+	for _, r := range faultFree {
 		if a, ok := Find(r.Rows, func(a Attempt) bool { return a.Stored && k.Fits(Shape(a.Subject)) }); ok {
 			return strings.TrimSpace(a.Subject)
 		}

@@ -52,7 +52,7 @@ func (j *judgement) toleratedCopies() (all []toleratedCopy) {
 		for i := 1; i < len(copies); i++ {
 			first := copies[i-1]
 			second := copies[i]
-			if j.Unavoidable(first, second) && !j.QueuedTwice(copies[:i], second) && !j.ReplyOrSenderLost(first, second) {
+			if j.Unavoidable(first, second) && !facts.QueuedTwice(j.Run, copies[:i], second) && !j.Senders.ReplyOrSenderLost(first, second) {
 				all = append(all, j.describeTolerated(first, second))
 			}
 		}
@@ -86,7 +86,7 @@ func (j *judgement) describeTolerated(first, second facts.Attempt) toleratedCopy
 func (j *judgement) stepsAfterSend(broken facts.Case) string {
 	var steps []string
 	for _, other := range j.beside {
-		steps = union(steps, other.StepsAfterSend(broken.Label)...)
+		steps = union(steps, facts.StepsAfterSend(other.Breaks, broken.Label)...)
 	}
 	if len(steps) == 0 {
 		return ""

@@ -8,7 +8,7 @@ import (
 
 	"mailproof/apptest/facts"
 	"mailproof/apptest/record"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // failure is an email of which no copy has worked, although its kind works without a fault.
@@ -49,14 +49,14 @@ var openExemptions = exemptions[failure]{
 }
 
 func failures(r *facts.Run) (all []failure) {
-	uses := r.Uses()
-	known := slices.Concat(r.Opened.Lifetimes, r.Survived(uses), r.Lifetimes)
+	uses := facts.Uses(r)
+	known := slices.Concat(r.Opened.Lifetimes, facts.Survived(r.Record, uses), r.Lifetimes)
 	for _, u := range uses {
-		if u.Failed() && r.IsUsable(u.Name()) {
-			f := failure{Use: u, Ages: r.AgesOf(u), lifetime: r.LifetimeOf(u.Name(), known)}
+		if u.Failed() && r.Opened.IsUsable(u.Name()) {
+			f := failure{Use: u, Ages: facts.AgesOf(r, u), lifetime: r.Opened.LifetimeOf(u.Name(), known)}
 			f.renewed = f.Stepped && slices.ContainsFunc(uses, func(other facts.Use) bool {
 				works := len(other.Opens) > 0 && !other.Failed()
-				return works && r.OneKind(u.Name(), other.Name()) && r.AgesOf(other).MinAge >= f.lifetime.Fails
+				return works && r.Opened.OneKind(u.Name(), other.Name()) && facts.AgesOf(r, other).MinAge >= f.lifetime.Fails
 			})
 			f.why = openExemptions.find(r, f)
 			all = append(all, f)
@@ -100,19 +100,19 @@ func checkOpens(r *facts.Run) []finding {
 		} else if r.OrderFailed(f.Promise.Recipient) {
 			c.detail = "the order failed, but its email arrived; " + c.detail
 		}
-		found := findingIn(r, f.Delivery, unusable, inCase(r, f.Promise.Recipient, c), reports.MailUnusable)
+		found := findingIn(r, f.Delivery, unusable, inCase(r, f.Promise.Recipient, c), result.MailUnusable)
 		addTry(r, found.mail, f.Use)
 		return found
 	})
 }
 
 // addTry ends a timeline with the last try.
-func addTry(r *facts.Run, m *reports.ApplicationMail, u facts.Use) {
-	first := slices.IndexFunc(m.Moments, func(at reports.ApplicationMoment) bool { return at.Kind != reports.MomentEvent })
+func addTry(r *facts.Run, m *result.Mail, u facts.Use) {
+	first := slices.IndexFunc(m.Moments, func(at result.Moment) bool { return at.Kind != result.MomentEvent })
 	at := m.Moments[first].Seconds + facts.Since(u.Last().To, r.AttemptsOf(u.Delivery)[0].From).Seconds()
 	text := either(u.BeforeRepeat, "open failed, before the order was sent again", "open failed for each copy")
-	moments := append(m.Moments, reports.ApplicationMoment{Seconds: at, Kind: reports.MomentEvent, Text: text})
-	slices.SortStableFunc(moments, func(a, b reports.ApplicationMoment) int { return cmp.Compare(a.Seconds, b.Seconds) })
+	moments := append(m.Moments, result.Moment{Seconds: at, Kind: result.MomentEvent, Text: text})
+	slices.SortStableFunc(moments, func(a, b result.Moment) int { return cmp.Compare(a.Seconds, b.Seconds) })
 	m.SetMoments(moments)
 }
 
@@ -169,8 +169,8 @@ func Unopenable(l Learned) error {
 	for _, rec := range facts.RecordsOf(l.Runs) {
 		r := m.Read(rec.Unswept())
 		blamed := sum(checkOpens(r), of(unusable)) > 0
-		failed := facts.Filter(r.Uses(), func(u facts.Use) bool {
-			explained := m.Opened.Usable != nil && (blamed || !m.IsUsable(u.Name()))
+		failed := facts.Filter(facts.Uses(r), func(u facts.Use) bool {
+			explained := m.Opened.Usable != nil && (blamed || !m.Opened.IsUsable(u.Name()))
 			return u.Hung() || u.Failed() && !explained
 		})
 		if len(failed) == 0 {
@@ -181,7 +181,7 @@ func Unopenable(l Learned) error {
   %s
 Either the command is wrong, or these emails do not work for so long. See %s/open.log.
 If the link has a public host name, use its path: "http://127.0.0.1:$PORT/${LINK#*://*/}". For another link or code, read $MAIL_FILE`,
-			Emails(len(failed)), u.Name(), u.Promise.Recipient, About(r.AgesOf(u).Waited), lastTry(u), r.Fault)
+			Emails(len(failed)), u.Name(), u.Promise.Recipient, About(facts.AgesOf(r, u).Waited), lastTry(u), r.Fault)
 	}
 	return nil
 }
@@ -199,7 +199,7 @@ func Probes(m *facts.Model, r *facts.Record) (all []facts.Probe) {
 		subject, known := left[0].Name(), left[0].lifetime.Works
 		var waited, youngest, oldest []facts.Probe
 		left = slices.DeleteFunc(left, func(f failure) bool {
-			if !m.OneKind(subject, f.Name()) {
+			if !m.Opened.OneKind(subject, f.Name()) {
 				return false
 			}
 			at := func(age time.Duration, atMost bool) facts.Probe {

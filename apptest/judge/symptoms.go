@@ -118,7 +118,9 @@ func caseBefore(r *facts.Run, f finding) string {
 	}
 	p, met := r.CaseOf(f.mail.Recipient)
 	if f.id == sendingStops {
-		p, met = r.StopCase()
+		stop := facts.StopOf(r)
+		p = stop.Case
+		met = stop.HasCase
 	}
 	if f.id == retriesStop {
 		return r.LastCaseBefore(f.mail.Recipient).Past()
@@ -131,7 +133,7 @@ func caseBefore(r *facts.Run, f finding) string {
 
 // precedeFault reports whether the findings were there before the fault met anything.
 func precedeFault(r *facts.Run, found []finding) bool {
-	injected := r.FirstInjection()
+	injected := facts.FirstInjection(r)
 	for _, f := range found {
 		early := (f.id == repeated || f.id == twoSenders) && f.attempts[len(f.attempts)-1].From < injected
 		if f.id != lostWithoutFault && !early {

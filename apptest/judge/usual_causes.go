@@ -4,13 +4,13 @@ import (
 	"slices"
 
 	"mailproof/apptest/facts"
-	"mailproof/reports"
+	"mailproof/apptest/result"
 )
 
 // usualCauses are those of a finding's symptom that the application can have. A cause that fits its timeline comes
 // first, and the emails of a list also get paging.
 func (j *judgement) usualCauses(f finding) (causes []string) {
-	if f.class == avoidable && f.id == repeated && j.BrokeAfterReply(storedOf(f.attempts)[0]) {
+	if f.class == avoidable && f.id == repeated && j.Senders.BrokeAfterReply(storedOf(f.attempts)[0]) {
 		causes = append(causes, failedAfterReply)
 	}
 	if j.followsSlowBacklog(f) {
@@ -59,8 +59,8 @@ func (j *judgement) followsOtherFailures(f finding) bool {
 
 // followsLostStepReply reports whether an email is missing, for no proved cause, after the reply to one of its steps was lost.
 func (j *judgement) followsLostStepReply(f finding) bool {
-	unprovedLoss := f.mail != nil && f.mail.What == reports.MailNotArrived && len(f.shown().usual) > 0
-	if !unprovedLoss || !j.LosesStepReplies() {
+	unprovedLoss := f.mail != nil && f.mail.What == result.MailNotArrived && len(f.shown().usual) > 0
+	if !unprovedLoss || !facts.LosesStepReplies(j.Fault) {
 		return false
 	}
 	_, met := j.CaseOf(f.mail.Recipient)

@@ -23,13 +23,17 @@ import (
 	"mailproof/apptest/baseline"
 	"mailproof/apptest/facts"
 	"mailproof/apptest/judge"
+	"mailproof/apptest/learn"
+	"mailproof/apptest/parallel"
 	"mailproof/apptest/record"
+	"mailproof/apptest/result"
 	"mailproof/apptest/snapshot"
+	"mailproof/apptest/testreport"
+	"mailproof/apptest/trial"
 	"mailproof/fakes/cli"
 	"mailproof/harness/verify"
 	"mailproof/internal/duration"
 	"mailproof/internal/visible"
-	"mailproof/reports"
 )
 
 type testFlags struct {
@@ -89,7 +93,7 @@ error, 64 an invalid command line or file.`,
 			if len(args) > 0 {
 				path = args[0]
 			}
-			if apptest.IsJob() {
+			if parallel.IsJob() {
 				f.serve(cmd.Context(), binary, path)
 				return nil
 			}
@@ -159,7 +163,7 @@ func (f testFlags) check(file application.File) error {
 	return nil
 }
 
-func faultNames(faults []apptest.Fault) (names []string) {
+func faultNames(faults []trial.Fault) (names []string) {
 	for _, fault := range faults {
 		names = append(names, fault.Name)
 	}
@@ -272,16 +276,16 @@ func (f testFlags) cache(file application.File, path string) snapshot.Cache {
 
 // serve is the life of a job that the test has started with the same command line.
 func (f testFlags) serve(ctx context.Context, binary, path string) {
-	apptest.ServeJob(ctx, func(dir string, seed uint64) (apptest.Config, error) {
+	parallel.ServeJob(ctx, func(dir string, seed uint64) (trial.Config, error) {
 		f.seed = seed
 		c, err := f.config(binary, path)
 		c.Dir = dir
-		return c, err
+		return c.Config, err
 	})
 }
 
 // test runs the faults side by side, if each can have a network of its own.
-func (f testFlags) test(ctx context.Context, c apptest.Config, say func(string)) (reports.Application, error) {
+func (f testFlags) test(ctx context.Context, c apptest.Config, say func(string)) (result.Application, error) {
 	if jobs := f.ownNetworks(c, say); jobs != nil {
 		return apptest.RunJobs(ctx, c, *jobs)
 	}
@@ -322,60 +326,62 @@ func (f testFlags) run(ctx context.Context, binary, path string, out io.Writer) 
 	c = apptest.WithInterim(c, func(now apptest.Interim) {
 		now.Result.Seconds = time.Since(show.began).Seconds()
 		// After a second signal or a kill, this is the report. An error recurs at the end, and is returned there.
-		_ = errors.Join(reports.WriteApplication(dir, f.complete(now.Result, c, binary, path)), link())
+		_ = errors.Join(testreport.Write(dir, f.complete(now.Result, c, binary, path)), link())
 		if !now.Last { // or the last screen follows at once
 			show.news(now.Result)
 		}
 	})
-	result, err := f.test(ctx, c, show.say)
+	res, err := f.test(ctx, c, show.say)
 	show.clear()
 	if ctx.Err() != nil {
 		err = errors.Join(context.Cause(ctx), err)
 	}
-	if len(result.Faults) == 0 && err != nil {
-		result.File, result.Command = path, c.Again("")
-		notTestable := errors.Is(err, apptest.ErrNotTestable) && ctx.Err() == nil
-		if err = errors.Join(err, reportUnstarted(dir, result, err)); notTestable {
+	if len(res.Faults) == 0 && err != nil {
+		res.File = path
+		res.Command = c.Again("")
+		notTestable := errors.Is(err, learn.ErrNotTestable) && ctx.Err() == nil
+		if err = errors.Join(err, reportUnstarted(dir, res, err)); notTestable {
 			return cli.Verdict{Code: verify.Invalid.ExitCode(), Text: visible.Text(err.Error())}
 		}
 		return err
 	}
 	if err != nil && ctx.Err() == nil {
-		result.Error = err.Error()
+		res.Error = err.Error()
 	}
-	result = f.complete(result, c, binary, path)
-	err = errors.Join(err, saveReport(dir, result))
-	show.end(result, reportLine(filepath.Join(f.out, "latest")))
+	res = f.complete(res, c, binary, path)
+	err = errors.Join(err, saveReport(dir, res))
+	show.end(res, reportLine(filepath.Join(f.out, "latest")))
 	if err != nil {
 		return err
 	}
-	return finished(result.Verdict.ExitCode())
+	return finished(res.Verdict.ExitCode())
 }
 
 // complete adds to a result what only the command line and the file say.
-func (f testFlags) complete(result reports.Application, c apptest.Config, binary, path string) reports.Application {
-	result.File, result.Command = path, c.Again("")
-	result.Version = version()
-	result.NotTested = slices.Clone(result.NotTested)
+func (f testFlags) complete(res result.Application, c apptest.Config, binary, path string) result.Application {
+	res.File = path
+	res.Command = c.Again("")
+	res.Version = version()
+	res.NotTested = slices.Clone(res.NotTested)
 	all, chosen := len(apptest.FaultsOf(c.File)), len(c.Only)
-	if len(f.only) > 0 && chosen < all && result.Jobs > 0 {
-		result.NotTested = append(result.NotTested, fmt.Sprintf("%d of %d faults (--only)", all-chosen, all))
+	if len(f.only) > 0 && chosen < all && res.Jobs > 0 {
+		res.NotTested = append(res.NotTested, fmt.Sprintf("%d of %d faults (--only)", all-chosen, all))
 	} else if len(f.skip) > 0 {
-		result.NotTested = append(result.NotTested, strings.Join(f.skip, ", ")+" (--skip)")
+		res.NotTested = append(res.NotTested, strings.Join(f.skip, ", ")+" (--skip)")
 	}
-	if f.timed() && result.Jobs > 0 {
-		result = f.completeQuick(result, c, binary)
+	if f.timed() && res.Jobs > 0 {
+		res = f.completeQuick(res, c, binary)
 	}
 	if f.step != "" {
-		result.NotTested = append(result.NotTested, "other steps and services (--step)")
+		res.NotTested = append(res.NotTested, "other steps and services (--step)")
 	}
-	result.NotTested = append(result.NotTested, apptest.Undeclared(c.File)...)
-	return result
+	res.NotTested = append(res.NotTested, apptest.Undeclared(c.File)...)
+	return res
 }
 
 // saveReport writes the report of a test, and makes it the latest.
-func saveReport(dir string, result reports.Application) error {
-	return errors.Join(reports.WriteApplication(dir, result), linkLatest(dir))
+func saveReport(dir string, res result.Application) error {
+	return errors.Join(testreport.Write(dir, res), linkLatest(dir))
 }
 
 // finished is the exit code of a test that has printed its result.

@@ -3,9 +3,7 @@ package verify
 import (
 	"cmp"
 	"maps"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -13,10 +11,9 @@ import (
 )
 
 const (
-	// ticketBound is how long 95 % of the tickets may take that no fault delays (AC6).
-	ticketBound = 5 * time.Second
 	// farTooLate is a wait that leastFarTooLate tickets must not have. They may be too few for the 95 %.
-	farTooLate, leastFarTooLate = 3 * ticketBound, 3
+	farTooLate      = 3 * ticketBound
+	leastFarTooLate = 3
 	// promptRetry is how soon after its due time one retry in ten must be claimed. The others may
 	// wait for busy workers.
 	promptRetry = 2 * time.Second
@@ -31,32 +28,32 @@ var onTime = Check{
 	Run: func(e *Evidence, r *Report) {
 		var tickets, others, stragglers []wait
 		retries := map[string][]wait{} // number of the attempt → its waits
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if m.Campaign != "" {
-				return
+				continue
 			}
 			r.Looked(1)
-			if w, ok := e.ticketTime(m); ok && m.terms == (evidence.Terms{}) {
+			if w, ok := e.delays.ticketTime(m); ok && m.terms == (evidence.Terms{}) {
 				tickets = append(tickets, w)
-				if w.lasted > farTooLate && !e.brokenBetween(m, e.Start, e.End, serverDatabase, serverBroker, serverTopic, serverMail) {
+				if w.lasted > farTooLate && !e.delays.brokenBetween(m, e.clock.start, e.clock.end, serverDatabase, serverBroker, serverTopic, serverMail) {
 					stragglers = append(stragglers, w)
 				}
 			} else if ok {
 				others = append(others, w)
 			}
 			for i := range m.Transitions {
-				e.addRetry(retries, m, i)
+				addRetry(e, retries, m, i)
 			}
-		})
+		}
 		checkWaits(e, "tickets", tickets, r)
-		if len(stragglers) >= leastFarTooLate && !e.Before3() {
+		if len(stragglers) >= leastFarTooLate && !e.config.isBeforeFormat3() {
 			w := stragglers[0]
 			r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "%d tickets took longer than %s, and no fault of the whole run can delay them%s",
-				len(stragglers), farTooLate, e.slowestHop(stragglers, farTooLate))
+				len(stragglers), farTooLate, slowestHop(e.Mails, e.events, stragglers, farTooLate))
 		}
 		checkWaits(e, "SMS, reminders and messages of other services", others, r)
 		for _, n := range slices.Sorted(maps.Keys(retries)) {
-			if w, ok := reachedBy(retries[n], 0.9); ok && w.lasted > e.shared(promptRetry, w) {
+			if w, ok := reachedBy(retries[n], 0.9); ok && w.lasted > sharedLimit(e.config, e.machine, promptRetry, w) {
 				r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "nine in ten of the %d emails that were due for attempt %s were claimed %s late or later; they spent that time in the queue",
 					len(retries[n]), n, w.lasted.Round(time.Millisecond))
 			}
@@ -65,27 +62,10 @@ var onTime = Check{
 }
 
 func checkWaits(e *Evidence, what string, waits []wait, r *Report) {
-	if w, ok := reachedBy(waits, 0.05); ok && w.lasted > e.shared(ticketBound, w) {
+	if w, ok := reachedBy(waits, 0.05); ok && w.lasted > sharedLimit(e.config, e.machine, ticketBound, w) {
 		r.Missed(w.until-w.lasted.Nanoseconds(), w.until, w.key, "one in twenty of the %d %s that no fault delays took %s or longer%s",
-			len(waits), what, w.lasted.Round(time.Millisecond), e.slowestHop(waits, ticketBound))
+			len(waits), what, w.lasted.Round(time.Millisecond), slowestHop(e.Mails, e.events, waits, ticketBound))
 	}
-}
-
-// wait is how long something took after it was due.
-type wait struct {
-	key    string
-	lasted time.Duration
-	until  int64
-}
-
-// shared returns the limit for a wait. Before format 3 no variant was repeated alone. Instead,
-// the limit of one that shared the machine with n others was n+1 times as long.
-func (e *Evidence) shared(limit time.Duration, w wait) time.Duration {
-	if !e.Before3() {
-		return limit
-	}
-	beside, _ := crowd(e.History, w.until-w.lasted.Nanoseconds(), w.until)
-	return limit * time.Duration(1+beside)
 }
 
 // reachedBy returns the longest wait that a share of all reaches; ok is false for too few.
@@ -97,60 +77,7 @@ func reachedBy(waits []wait, share float64) (w wait, ok bool) {
 	return percentile.FromTop(waits, share), true
 }
 
-// ticketTime returns the time from the acknowledged confirmation to the first claim. If the
-// run's faults say which emails they delay, it measures to the delivery instead. ok is false if
-// a fault may have delayed the email.
-func (e *Evidence) ticketTime(m *Mail) (w wait, ok bool) {
-	o := m.request()
-	i := slices.IndexFunc(m.Transitions, func(tr Transition) bool { return tr.claim })
-	if o == nil || i < 0 || !m.Confirmed() {
-		return wait{}, false
-	}
-	at := m.Transitions[i].At
-	selective := slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return f.Delays != nil })
-	if copies := m.Copies(); selective && len(copies) > 0 {
-		at = copies[0].DotAt
-	}
-	due := max(o.Return, unlockedAt(m, at))
-	if !m.SendAfter.IsZero() {
-		due = max(due, e.Monotonic(m.SendAfter)+int64(e.releaseDelay(m)))
-	}
-	return wait{m.Key, time.Duration(at - due), at}, !e.brokenBetween(m, o.Call, at, serverDatabase, serverBroker, serverTopic, m.provider())
-}
-
-// brokenBetween reports a fault of a process or of these servers in [from, to] that can delay
-// the email. Duplicate records and marketing emails are only load.
-func (e *Evidence) brokenBetween(m *Mail, from, to int64, servers ...evidence.Server) bool {
-	const restart = int64(5 * time.Second) // a process that was killed needs time to start
-	for _, l := range e.lives {
-		if l.interrupted(from-restart, to) {
-			return true
-		}
-	}
-	if e.restartingBetween(from, to) {
-		return true
-	}
-	for _, server := range servers {
-		// What waited meanwhile needs up to as long again to be sent.
-		if e.faultOf(server, func(f *evidence.Fault) bool {
-			return m.DelayedBy(f) && f.Start <= to && 2*f.End-f.Start+restart >= from
-		}) != nil {
-			return true
-		}
-	}
-	return e.namedByFault(m) || e.cutShortDuring(from, to) != nil || e.excusing(evidence.BusyMachine, overlaps(from, to)) != nil
-}
-
-// DelayedBy reports whether the fault may delay the email: see [evidence.Fault.Delays].
-func (m *Mail) DelayedBy(f *evidence.Fault) bool {
-	o := m.request()
-	return f.Delays == nil || o == nil || slices.ContainsFunc(f.Delays, func(pattern string) bool {
-		fits, err := path.Match(pattern, strings.ToLower(o.Recipient))
-		return fits || err != nil
-	})
-}
-
-func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
+func addRetry(e *Evidence, retries map[string][]wait, m *Mail, i int) {
 	tr, c := &m.Transitions[i], e.Columns.Mails
 	if !tr.claim || tr.From != stFailed {
 		return
@@ -161,17 +88,9 @@ func (e *Evidence) addRetry(retries map[string][]wait, m *Mail, i int) {
 	}
 	w := wait{m.Key, tr.CommitAt.Sub(due), tr.At}
 	since := tr.At - w.lasted.Nanoseconds()
-	if !e.afterOutage(m, since, tr.At) && !e.workerAffected(since, tr.At) && e.faultOf(serverBroker, overlaps(since, tr.At)) == nil &&
-		e.excusing(evidence.BusyMachine, overlaps(since, tr.At)) == nil && !e.restartingBetween(since, tr.At) {
+	if !e.faults.afterOutage(m, since, tr.At) && !e.delays.workerAffected(since, tr.At) && e.faults.ofServer(serverBroker, overlaps(since, tr.At)) == nil &&
+		e.faults.excusing(evidence.BusyMachine, overlaps(since, tr.At)) == nil && !e.processes.restartingBetween(since, tr.At) {
 		n := tr.New[c.Attempts]
 		retries[n] = append(retries[n], w)
 	}
-}
-
-// afterOutage reports whether the provider of m refused connections in [from, to], or so shortly
-// before that the emails which had waited for it came first.
-func (e *Evidence) afterOutage(m *Mail, from, to int64) bool {
-	return e.faultOf(m.provider(), func(f *evidence.Fault) bool {
-		return slices.ContainsFunc(refusals(f), func(s evidence.Span) bool { return s.From <= to && 2*s.To-s.From >= from })
-	}) != nil
 }

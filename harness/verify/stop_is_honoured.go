@@ -6,22 +6,18 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// claimInProgress is how long a claim may take to commit on a busy machine. A claim that read the
-// row before a stop or an expiry may commit after it (READ COMMITTED).
-const claimInProgress = time.Second
-
 var stopIsHonoured = Check{
 	Name:      "stop-is-honoured",
 	Statement: "Once the stop of a campaign is acknowledged, no further email of it is claimed: what had not been claimed is never sent (C-14).",
 	needs:     needsWAL,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if m.Campaign == "" {
-				return
+				continue
 			}
-			stopped := m.stoppedAt()
+			stopped := stoppedAt(m)
 			if stopped == 0 {
-				return
+				continue
 			}
 			r.Looked(1)
 			for i := range m.Transitions {
@@ -30,13 +26,13 @@ var stopIsHonoured = Check{
 					r.Missed(stopped, tr.At, m.Key, "claimed %s after the stop of campaign %s had been acknowledged (commit %d)", late.Round(time.Millisecond), m.Campaign, tr.Order)
 				}
 			}
-		})
+		}
 	},
 }
 
 // stoppedAt is when the first acknowledged stop of the email's campaign returned,
 // 0 if there was none.
-func (m *Mail) stoppedAt() int64 {
+func stoppedAt(m *Mail) int64 {
 	for _, o := range m.Ops {
 		if o.Name == "stop" && o.Outcome == evidence.OpOK {
 			return o.Return

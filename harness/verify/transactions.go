@@ -17,9 +17,9 @@ var transactionsAreKept = Check{
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
+		for _, m := range e.Mails.All {
 			if !slices.ContainsFunc(m.Ops, isSQL) {
-				return
+				continue
 			}
 			checkRollbacks(m, r)
 			for i, o := range m.Ops {
@@ -27,7 +27,7 @@ var transactionsAreKept = Check{
 					checkSQLAnswer(m, i, r)
 				}
 			}
-		})
+		}
 	},
 }
 
@@ -38,39 +38,17 @@ var commitIsPrompt = Check{
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		e.mails(func(m *Mail) {
-			w, ok := e.ticketTime(m)
-			if !ok || !isSQL(m.request()) || e.touched(m, w.until) {
-				return
+		for _, m := range e.Mails.All {
+			w, ok := e.delays.ticketTime(m)
+			if !ok || !isSQL(m.request()) || e.delays.touched(m, w.until) {
+				continue
 			}
 			r.Looked(1)
 			if w.lasted > ticketBound {
 				r.Missed(w.until-w.lasted.Nanoseconds(), w.until, m.Key, "claimed %s after it was committed and due, and no fault can have delayed it", w.lasted.Round(time.Millisecond))
 			}
-		})
+		}
 	},
-}
-
-func isSQL(o *evidence.Op) bool { return o.Terms.Way == evidence.BySQL }
-
-// replacement returns the last operation that gave the email its values by replacing them, or nil.
-func replacement(m *Mail) *evidence.Op {
-	for _, o := range slices.Backward(m.Ops) {
-		if o.Replaces() {
-			return o
-		}
-	}
-	return nil
-}
-
-// unlockedAt returns the end of the last transaction that can have kept a worker from the email before at; 0 for none.
-func unlockedAt(m *Mail, at int64) (end int64) {
-	for _, o := range m.Ops {
-		if isSQL(o) && o.Name != "ask" && o.Call < at {
-			end = min(o.Return, at)
-		}
-	}
-	return end
 }
 
 func checkRollbacks(m *Mail, r *Report) {

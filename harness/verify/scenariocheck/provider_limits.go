@@ -32,15 +32,15 @@ const (
 )
 
 // metLimit returns the run's limit. If nothing was refused, the run is invalid and it returns nil.
-func metLimit(e *verify.Evidence, r *verify.Report) *evidence.Fault {
-	i := slices.IndexFunc(e.Faults, func(f evidence.Fault) bool {
+func metLimit(all []evidence.Fault, r *verify.Report) *evidence.Fault {
+	i := slices.IndexFunc(all, func(f evidence.Fault) bool {
 		return f.Count > 0 && (AllowedRates[f.Name] > 0 || f.Name == faults.ProviderQuota)
 	})
 	if i < 0 {
 		r.Find(verify.Invalid, "", "the provider's limit was never met: the mail server refused nothing")
 		return nil
 	}
-	return &e.Faults[i]
+	return &all[i]
 }
 
 var limitCostsNothingCheck = verify.Check{
@@ -51,38 +51,38 @@ var limitCostsNothingCheck = verify.Check{
 
 // checkLimitCostsNothing reads the write-ahead log. The limit is the only fault, so no attempt may count as failed.
 func checkLimitCostsNothing(e *verify.Evidence, r *verify.Report) {
-	limit := metLimit(e, r)
+	limit := metLimit(e.Faults, r)
 	if limit == nil {
 		return
 	}
 	r.Looked(limit.Count)
 	var charged, dead []string
-	for _, key := range e.Keys {
-		rows := e.Mails[key].Transitions
+	for _, m := range e.Mails.All {
+		rows := m.Transitions
 		if slices.ContainsFunc(rows, func(tr verify.Transition) bool { return tr.To == "DEAD" }) {
-			dead = append(dead, key)
+			dead = append(dead, m.Key)
 		}
 		if slices.ContainsFunc(rows, func(tr verify.Transition) bool {
 			n, _ := strconv.Atoi(tr.New[e.Columns.Mails.Attempts])
 			return tr.To == "FAILED" && n > 0
 		}) {
-			charged = append(charged, key)
+			charged = append(charged, m.Key)
 		}
 	}
 	if len(charged) > 0 {
-		r.Slowed(e.Lifetime(""), charged[0], "a refusal by %s cost an attempt of %d emails; this is the first", limit.Name, len(charged))
+		r.Slowed(e.Mails.Lifetime(""), charged[0], "a refusal by %s cost an attempt of %d emails; this is the first", limit.Name, len(charged))
 	}
 	if len(dead) > 0 {
-		r.Slowed(e.Lifetime(""), dead[0], "%d emails became DEAD under %s; this is the first", len(dead), limit.Name)
+		r.Slowed(e.Mails.Lifetime(""), dead[0], "%d emails became DEAD under %s; this is the first", len(dead), limit.Name)
 	}
-	tickets, marketing := storedIn(e, limit.Start, limit.End)
+	tickets, marketing := storedIn(e.History, limit.Start, limit.End)
 	r.Measure("requests that the limit refused", 100*float64(limit.Count)/float64(limit.Count+len(tickets)+len(marketing)), "%",
 		fmt.Sprintf("%d refused, %d accepted", limit.Count, len(tickets)+len(marketing)))
 }
 
 // storedIn returns when the mail server stored each ticket and each marketing email of [from, to).
-func storedIn(e *verify.Evidence, from, to int64) (tickets, marketing []int64) {
-	for _, a := range e.Attempts {
+func storedIn(h *evidence.History, from, to int64) (tickets, marketing []int64) {
+	for _, a := range h.Attempts {
 		switch {
 		case !a.Stored || a.DotAt < from || a.DotAt >= to:
 		case strings.HasPrefix(a.Key, "campaign:"):
@@ -101,21 +101,21 @@ var ticketsUnderLimitCheck = verify.Check{
 }
 
 func checkTicketsUnderLimit(e *verify.Evidence, r *verify.Report) {
-	limit := metLimit(e, r)
+	limit := metLimit(e.Faults, r)
 	if limit == nil {
 		return
 	}
-	l := latencyOf(e, r, func(s loadgen.Sample) bool { return s.Intended >= limit.Start && s.Intended < limit.End })
+	l := latencyOf(e.Mails, r, func(s loadgen.Sample) bool { return s.Intended >= limit.Start && s.Intended < limit.End })
 	r.Looked(l.accepted.N())
 	measureLatency(r, "tickets under the limit", l.accepted)
 	assertP95(r, l.accepted, TicketP95Limit, "under the provider's limit")
 	p95 := l.accepted.Quantile(0.95)
-	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + withKills(e)
+	text := fmt.Sprintf("the p95 of %d tickets is %s under %s", l.accepted.N(), loadgen.Text(p95), limit.Name) + withKills(e.History)
 	switch {
 	case l.accepted.N() < FloodSamples:
 		r.Find(verify.Invalid, "", "%d tickets under the limit: too few for a p95, the minimum is %d", l.accepted.N(), FloodSamples)
 	case p95 == loadgen.Never:
-		r.Slowed(e.Lifetime(""), "", "%s", text)
+		r.Slowed(e.Mails.Lifetime(""), "", "%s", text)
 	case p95 >= TicketP95Limit:
 		r.Missed(l.lateFrom, l.lateTo, "", "%s", text)
 	}
@@ -130,7 +130,7 @@ var marketingGetsTheRestCheck = verify.Check{
 // checkMarketingGetsTheRest measures from the end of the hand-over until the campaign is stopped, or the
 // last customer has come: a lane that waits for the tickets to end has not shared the limit.
 func checkMarketingGetsTheRest(e *verify.Evidence, r *verify.Report) {
-	limit := metLimit(e, r)
+	limit := metLimit(e.Faults, r)
 	asked, stopped := FloodOps(e.History)
 	if limit == nil || asked == nil || stopped == nil {
 		return
@@ -141,7 +141,7 @@ func checkMarketingGetsTheRest(e *verify.Evidence, r *verify.Report) {
 			to = max(to, min(o.Intended, stopped.Call))
 		}
 	}
-	tickets, marketing := storedIn(e, from, to)
+	tickets, marketing := storedIn(e.History, from, to)
 	allowed := AllowedRates[limit.Name] * evidence.Seconds(to-from)
 	left := allowed - float64(len(tickets))
 	if left < allowed/3 || time.Duration(to-from) < UnderLimit/2 {
@@ -163,22 +163,22 @@ var quotaReturnsCheck = verify.Check{
 }
 
 func checkQuotaReturns(e *verify.Evidence, r *verify.Report) {
-	limit := metLimit(e, r)
+	limit := metLimit(e.Faults, r)
 	if limit == nil || e.Final == nil {
 		return
 	}
 	r.Looked(limit.Count)
 	if n := len(e.Final.Alerts); n != 1 {
-		r.Slowed(e.Lifetime(""), "", "the quota was used up once, and there are %d alerts", n)
+		r.Slowed(e.Mails.Lifetime(""), "", "the quota was used up once, and there are %d alerts", n)
 	}
-	tickets, marketing := storedIn(e, limit.End, math.MaxInt64)
+	tickets, marketing := storedIn(e.History, limit.End, math.MaxInt64)
 	for _, lane := range []struct {
 		name   string
 		stored []int64
 	}{{"ticket", tickets}, {"marketing email", marketing}} {
 		if len(lane.stored) == 0 {
 			text := fmt.Sprintf("no %s arrived after the quota had returned", lane.name)
-			if isStepMissing(e, faults.FloodName) {
+			if isStepMissing(e.Faults, faults.FloodName) {
 				r.Find(verify.Invalid, "", "%s", text)
 			} else {
 				r.Slowed(evidence.Span{From: limit.End, To: e.End}, "", "%s", text)
@@ -208,7 +208,7 @@ var urgentUnderLimitCheck = verify.Check{
 }
 
 func checkUrgentUnderLimit(e *verify.Evidence, r *verify.Report) {
-	if metLimit(e, r) == nil {
+	if metLimit(e.Faults, r) == nil {
 		return
 	}
 	var longest time.Duration
@@ -220,7 +220,7 @@ func checkUrgentUnderLimit(e *verify.Evidence, r *verify.Report) {
 		r.Looked(1)
 		stored := slices.IndexFunc(e.Attempts, func(a evidence.Attempt) bool { return a.Stored && a.Key == o.Key })
 		if stored < 0 {
-			r.Slowed(e.Lifetime(""), o.Key, "the urgent email never arrived")
+			r.Slowed(e.Mails.Lifetime(""), o.Key, "the urgent email never arrived")
 			continue
 		}
 		arrived := e.Attempts[stored].DotAt
@@ -231,6 +231,6 @@ func checkUrgentUnderLimit(e *verify.Evidence, r *verify.Report) {
 	}
 	r.Measure("longest wait of an urgent email", longest.Seconds(), "s", "")
 	if e.Final != nil && slices.ContainsFunc(e.Final.Alerts, func(a evidence.Alert) bool { return a.Kind == "mail-server-unavailable" }) {
-		r.Slowed(e.Lifetime(""), "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
+		r.Slowed(e.Mails.Lifetime(""), "", "the limit was taken for an outage: there is an alert mail-server-unavailable")
 	}
 }

@@ -19,7 +19,7 @@ var shutdownCheck = verify.Check{
 }
 
 func checkShutdown(e *verify.Evidence, r *verify.Report) {
-	attempts := attemptsUnder(e, faults.DrainedName, func(evidence.Attempt) bool { return true })
+	attempts := attemptsUnder(e.History, faults.DrainedName, func(evidence.Attempt) bool { return true })
 	// On a busy machine, the first held attempt can reach its deadline while the fault waits for the others.
 	if i := slices.IndexFunc(e.Processes, func(p evidence.Process) bool { return p.Event == "terminated" }); i >= 0 {
 		for _, a := range e.Attempts {
@@ -34,7 +34,7 @@ func checkShutdown(e *verify.Evidence, r *verify.Report) {
 	}
 	for key, n := range attempts {
 		if n != 1 {
-			r.Slowed(e.Lifetime(key), key, "it was being sent when its process got SIGTERM, and %d attempts were made", n)
+			r.Slowed(e.Mails.Lifetime(key), key, "it was being sent when its process got SIGTERM, and %d attempts were made", n)
 		}
 	}
 }

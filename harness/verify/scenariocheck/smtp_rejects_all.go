@@ -23,7 +23,7 @@ var exactAttemptsCheck = verify.Check{
 
 func checkExactAttempts(e *verify.Evidence, r *verify.Report) {
 	attempts := map[string]int{}
-	for key, m := range e.Mails {
+	for key, m := range e.Mails.ByKey {
 		attempts[key] = len(m.Attempts)
 	}
 	confirmed := map[string]bool{}
@@ -39,10 +39,10 @@ func checkExactAttempts(e *verify.Evidence, r *verify.Report) {
 	for _, key := range slices.Sorted(maps.Keys(confirmed)) {
 		if n := attempts[key]; n != e.Meta.MaxAttempts {
 			text := fmt.Sprintf("the server saw %d attempts, %d are configured", n, e.Meta.MaxAttempts)
-			if n < e.Meta.MaxAttempts && outlastedFaults(e, e.Mails[key]) {
+			if n < e.Meta.MaxAttempts && outlastedFaults(e.History, e.Mails.ByKey[key]) {
 				r.Find(verify.Invalid, key, "%s", text)
 			} else {
-				behindOrSlowed(e, r, n < e.Meta.MaxAttempts, key, text)
+				behindOrSlowed(e.Mails, r, n < e.Meta.MaxAttempts, key, text)
 			}
 		}
 	}
@@ -59,7 +59,7 @@ var hotLoopCheck = verify.Check{
 
 func checkHotLoop(e *verify.Evidence, r *verify.Report) {
 	checkDeliveries(e, r)
-	checkCPU(e, r, DownCPU)
+	checkCPU(e.History, r, DownCPU)
 }
 
 // checkDeliveries compares the broker's deliveries with the attempts: a message that is requeued
@@ -76,7 +76,8 @@ func checkDeliveries(e *verify.Evidence, r *verify.Report) {
 			again += n
 		}
 	}
-	mails, attempts := float64(len(e.Final.Rows)), float64(len(e.Attempts))
+	mails := float64(len(e.Final.Rows))
+	attempts := float64(len(e.Attempts))
 	if all == 0 || mails == 0 {
 		r.Find(verify.Invalid, "", "the system counted no deliveries")
 		return
@@ -84,6 +85,6 @@ func checkDeliveries(e *verify.Evidence, r *verify.Report) {
 	r.Measure("deliveries per email", all/mails, "", "by the broker, first ones and those after each delay")
 	r.Measure("redeliveries per email", again/mails, "", "of one message, marked as such by the broker")
 	if all > attempts*slack {
-		r.Slowed(e.Lifetime(""), "", "the broker delivered %.0f messages for %.0f attempts", all, attempts)
+		r.Slowed(e.Mails.Lifetime(""), "", "the broker delivered %.0f messages for %.0f attempts", all, attempts)
 	}
 }
