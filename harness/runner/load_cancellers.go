@@ -51,7 +51,7 @@ func (env *Env) cancellers(id, domain string) []faults.Canceller {
 
 // canceller is a service that asks for a message, and gives its cancellation up after a few calls.
 func (c *Clients) canceller(n Notification) faults.Canceller {
-	impatient := &Clients{Client: c.Client, target: c.target}
+	impatient := NewClients(c.target, c.clock, c.record)
 	impatient.Calls = 3
 	asked := n.Request("")
 	return faults.Canceller{
