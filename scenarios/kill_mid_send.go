@@ -57,7 +57,10 @@ func withLateSMS(s *runner.Schedule) {
 // drawKills returns two kills for each stage of a session, three where the outcome is unknown, in the
 // order of the seed.
 func drawKills(r *rand.Rand) []script.Stage {
-	stages := append(slices.Repeat(faults.KillStages(), 2), smtp.StageStored)
-	r.Shuffle(len(stages), func(i, j int) { stages[i], stages[j] = stages[j], stages[i] })
-	return slices.Insert(stages, 0, smtp.StageDot) // the first must be at a stage that kept connections pass
+	others := append(slices.Repeat(faults.KillStages(), 2), smtp.StageStored)
+	stages := []script.Stage{smtp.StageDot} // the first must be at a stage that kept connections pass
+	for _, i := range r.Perm(len(others)) {
+		stages = append(stages, others[i])
+	}
+	return stages
 }

@@ -24,15 +24,6 @@ func everyWayIn(s runner.Setup, customers int) runner.Setup {
 	return s
 }
 
-// recipients of the bookings, in order of arrival.
-func recipients(bookings []runner.Booking) []string {
-	all := make([]string, len(bookings))
-	for i, b := range bookings {
-		all[i] = b.Recipient
-	}
-	return all
-}
-
 // oneOfManyDomains is for scenarios in which equal replies must not be taken to be about the account.
 // With a single domain, no sender would do that.
 func oneOfManyDomains(i int) string { return fmt.Sprintf("d%d.customers.test", i%23) }

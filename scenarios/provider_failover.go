@@ -44,13 +44,15 @@ func providerFailoverSetup(runner.Variant, uint64) runner.Setup {
 }
 
 func failoverFaults(env *runner.Env) []faults.Fault {
-	p, primary := faults.Params{ID: faults.ProviderFailsName, Lasts: 10 * time.Second, Wait: scenariocheck.ReturnLimit}, env.Mail.(*smtp.Server)
+	p := faults.Params{ID: faults.ProviderFailsName, Lasts: 10 * time.Second, Wait: scenariocheck.ReturnLimit}
+	primary := env.Mail.(*smtp.Server)
 	awaitPrimary := func(ctx context.Context) error {
 		enough, end := primary.Totals().Stored+30, time.Now().Add(scenariocheck.ReturnLimit)
 		return infra.Until(ctx, recoveryPoll, func() (bool, error) { return primary.Totals().Stored >= enough || time.Now().After(end), nil })
 	}
 	atPrimary := faults.Sequence(evidence.Now, awaitPrimary, env.Outage("killed-after-storing", p), env.Outage(faults.ProviderFailsName, p))
-	atBackup, gap := *env, faults.Gaps(env.Rand("kills"), 0, time.Second)
+	atBackup := *env
+	gap := faults.Gaps(env.Rand("kills"), 0, time.Second)
 	atBackup.Mail = env.Backup
 	kill := func(name string, after time.Duration) faults.Outage {
 		o := atBackup.Outage(name, p)

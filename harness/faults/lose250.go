@@ -77,7 +77,8 @@ func lose250(s Site, p Params) Fault {
 	recipients := slices.DeleteFunc(s.Recipients(), func(to string) bool {
 		return strings.HasPrefix(to, DeniedLater) || strings.HasPrefix(to, Disconnected)
 	})
-	target, ways := "smtp server", OverSMTP()
+	target := "smtp server"
+	ways := OverSMTP()
 	if s.HTTP {
 		target = "mail API"
 		ways = OverHTTP()

@@ -38,7 +38,8 @@ func (c *variantInfra) startSMS(cfg *targets.PipelineConfig) error {
 func (c *variantInfra) toMailService() http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = "http", c.parts.Services.PublicAddr()
+			r.Out.URL.Scheme = "http"
+			r.Out.URL.Host = c.parts.Services.PublicAddr()
 		},
 		Transport:    &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: CallTimeout},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },

@@ -149,7 +149,8 @@ func (c *PipelineConfig) locate(ctx context.Context, monolith bool) (err error) 
 		return err
 	}
 	// The guardian, which opens the logs, works in another directory.
-	if c.LogDir, err = filepath.Abs(c.LogDir); err != nil {
+	c.LogDir, err = filepath.Abs(c.LogDir)
+	if err != nil {
 		return fmt.Errorf("logs of the system: %w", err)
 	}
 	if err := os.MkdirAll(c.LogDir, 0o755); err != nil {

@@ -36,7 +36,8 @@ func (d *Depths) Tickets() (int, error) {
 func (d *Depths) read(queues ...string) (map[string]int, error) {
 	if d.channel == nil {
 		var err error
-		if d.conn, d.channel, err = d.queues.channel(); err != nil {
+		d.conn, d.channel, err = d.queues.channel()
+		if err != nil {
 			return nil, fmt.Errorf("depths of the queues: %w", err)
 		}
 	}

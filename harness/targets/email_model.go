@@ -110,7 +110,8 @@ func ticket(from string, smtp bool, booking, fallback string) *evidence.Email {
 
 func offer(smtp bool, signature string, d offerData) evidence.Email {
 	unsubscribe := "https://example.test/unsubscribe?key=" + evidence.TheKeyInURL + signature
-	w, m := wordingOf(d.Locale), envelope(ticketsSender, smtp, d.Name, d.Headline)
+	w := wordingOf(d.Locale)
+	m := envelope(ticketsSender, smtp, d.Name, d.Headline)
 	m.Headers["List-Unsubscribe"], m.Headers["List-Unsubscribe-Post"] = "<"+unsubscribe+">", "List-Unsubscribe=One-Click"
 	m.Template = offerTemplate
 	m.Values = []string{inOneLine(d.Name), inOneLine(d.Headline), inOneLine(d.Text), d.Link}

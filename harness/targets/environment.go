@@ -95,7 +95,9 @@ func (c PipelineConfig) monolithdEnv() map[string]string {
 		"MONOLITHD_MAIL_FROM":    ordersSender,
 	}
 	if c.ResendURL != "" {
-		env["MONOLITHD_TRANSPORT"], env["MONOLITHD_RESEND_URL"], env["MONOLITHD_RESEND_API_KEY"] = "resend", c.ResendURL, "re_harness"
+		env["MONOLITHD_TRANSPORT"] = "resend"
+		env["MONOLITHD_RESEND_URL"] = c.ResendURL
+		env["MONOLITHD_RESEND_API_KEY"] = "re_harness"
 	}
 	if c.WakeUps {
 		env["MONOLITHD_AMQP_URLS"] = each(c.Stack.RabbitMQ().URLs(c.Name), c.serviceURL)

@@ -66,17 +66,21 @@ func (m *Model) notification(n Notification) *evidence.Email {
 	email := envelope(m.from, m.smtp, "", subject)
 	email.Template = CodeTemplate
 	email.Values = []string{name, code}
-	email.Text, email.HTML = w.greeting(name)+"\n\n"+yours+"\n", []string{"lang=en", w.greeting(name), yours}
+	email.Text = w.greeting(name) + "\n\n" + yours + "\n"
+	email.HTML = []string{"lang=en", w.greeting(name), yours}
 	kind := "multipart/alternative"
 	if w.language == "vi" {
-		email.HTML, email.Parts, kind = nil, email.Parts[:1], "text/plain"
+		email.HTML = nil
+		email.Parts = email.Parts[:1]
+		kind = "text/plain"
 		if m.smtp { // the fake API makes a multipart of every email
 			email.Parts = nil
 		}
 	}
 	if n.Attachment > 0 {
 		file, content := n.file()
-		email.Parts, kind = []string{evidence.AttachmentPart(file, pdf, content)}, "multipart/mixed"
+		email.Parts = []string{evidence.AttachmentPart(file, pdf, content)}
+		kind = "multipart/mixed"
 	}
 	if m.smtp {
 		email.Headers["Content-Type"] = kind

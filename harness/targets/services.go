@@ -286,7 +286,9 @@ func (s *Services) Unready() map[string]string {
 	s.readiness.mu.Lock()
 	defer s.readiness.mu.Unlock()
 	for _, prog := range s.programs {
-		switch pid, last := prog.PID(), s.readiness.last[prog.name]; {
+		pid := prog.PID()
+		last := s.readiness.last[prog.name]
+		switch {
 		case pid == 0:
 			out[prog.name] = "it does not run"
 		case last.pid != pid:
