@@ -26,6 +26,6 @@ if selected record-blocks-retry || selected varied-; then
   export NODE_PATH=$PWD/bin/cases-node/node_modules
 fi
 
-# Without names, the tests of the application in containers run too.
-PATH=$venv/bin:$PATH exec "$GO" tool gotestsum --format testname -- ./apptest/cases -count=1 -vet=off -timeout 2h \
+# A case waits most of the time, so each core takes four. Without names, the tests of the application in containers run too.
+PATH=$venv/bin:$PATH exec "$GO" tool gotestsum --format testname -- ./apptest/cases -count=1 -vet=off -timeout 2h -parallel $((4 * $(nproc))) \
   ${1:+-run '^TestCases$'} -mailproof "$PWD/bin/mailproof" -cases "$1" "${@:2}"

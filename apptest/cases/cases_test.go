@@ -41,6 +41,7 @@ type testCase struct {
 	file  string // without .yaml; a folder means its mailproof.yaml
 	fixed bool   // with FIXED=1
 	racy  bool   // the result must hold for five seeds
+	timed bool   // its result is another one on a busy machine, so it runs before the others
 	// faults has "name: pattern" for each, where the pattern matches all of [counts].
 	faults  []string
 	verdict verify.Verdict
@@ -112,7 +113,7 @@ var cases = []testCase{
 		"rejected-once: pass failed=20", "disconnected: pass failed=3", `killed-after-storing: pass failed=\d+`,
 	}},
 	{file: "sync-500/order-expect", verdict: verify.Fail, says: "arrived although the order had failed", faults: []string{"reply-lost: fail unexpected=1 failed=1", "disconnected: pass failed=3"}},
-	{file: "cron-overlap/real-cron", verdict: verify.Fail, says: "After a slow reply", faults: []string{`slow-reply: fail avoidable=\d+`}},
+	{file: "cron-overlap/real-cron", timed: true, verdict: verify.Fail, says: "After a slow reply", faults: []string{`slow-reply: fail avoidable=\d+`}},
 	{file: "cron-overlap", racy: true, verdict: verify.Fail, says: "With several copies of the sender", faults: []string{`overlap: fail avoidable=\d+`}},
 	{file: "cron-overlap", fixed: true, racy: true, verdict: verify.Pass, faults: []string{"overlap: pass"}},
 	{file: "content/token-in-path-leaks", verdict: verify.Fail, says: "leaked-content", faults: []string{
@@ -146,7 +147,7 @@ var cases = []testCase{
 	{file: "keeps-position", verdict: verify.Fail, says: "late-commit-skipped", faults: []string{"step-slow: fail lost=1"}},
 	{file: "keeps-position", fixed: true, verdict: verify.Pass, faults: []string{"step-slow: pass"}},
 	{file: "keeps-position/locked", verdict: verify.Pass, says: "that order did not end while the step was held", faults: []string{"step-slow: pass"}},
-	{file: "attempts-spent-at-once", verdict: verify.Fail, says: "before it named a recipient", faults: []string{
+	{file: "attempts-spent-at-once", timed: true, verdict: verify.Fail, says: "before it named a recipient", faults: []string{
 		`rate-limited: fail lost=\d+`, `refused: fail lost=\d+`,
 	}},
 	{file: "attempts-spent-at-once", fixed: true, verdict: verify.Pass, faults: []string{"rate-limited: pass", "refused: pass"}},
@@ -241,7 +242,7 @@ var cases = []testCase{
 	{file: "cron-lock", fixed: true, verdict: verify.Pass, says: "queue: DELETE lock", faults: []string{
 		"killed-before-step: pass" + excused, "step-fails: pass" + excused, "killed-before-storing: pass",
 	}},
-	{file: "log-is-no-retry", verdict: verify.Fail, says: "gives up after 3 attempts in", faults: []string{"long-outage: fail lost=1"}},
+	{file: "log-is-no-retry", timed: true, verdict: verify.Fail, says: "gives up after 3 attempts in", faults: []string{"long-outage: fail lost=1"}},
 	{file: "log-is-no-retry", fixed: true, verdict: verify.Pass, says: "survives an outage", faults: []string{"long-outage: pass"}},
 	{file: "reminder-after-cancel", verdict: verify.Fail, says: "it names the cancelled order", faults: []string{"cancelled-after-email: fail unexpected=2"}},
 	{file: "reminder-after-cancel", fixed: true, verdict: verify.Pass, says: "punctuation touches a link", faults: []string{"cancelled-after-email: pass"}},
@@ -296,7 +297,17 @@ var cases = []testCase{
 }
 
 func TestCases(t *testing.T) {
+	byTimed := map[bool][]testCase{}
 	for _, c := range selectedCases(t) {
+		byTimed[c.timed] = append(byTimed[c.timed], c)
+	}
+	t.Run("timed", func(t *testing.T) { checkCases(t, byTimed[true]) })
+	checkCases(t, byTimed[false])
+}
+
+// checkCases starts a parallel subtest for each case and seed.
+func checkCases(t *testing.T, all []testCase) {
+	for _, c := range all {
 		want, only := map[string]string{}, []string(nil)
 		for _, line := range c.faults {
 			fault, pattern, _ := strings.Cut(line, ": ")
