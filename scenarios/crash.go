@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -48,53 +47,82 @@ func crashes(d Draw) []runner.Scenario {
 	}
 	all := make([]runner.Scenario, 0, len(groups))
 	for _, g := range groups {
-		s := crash("crash-"+g.name, g.title, g.proves)
-		s.OnDemand, s.System.OwnTemplates = true, g.name == groupRequest
-		s.Cost = runner.BaseCost // a few customers for each cell, and then it waits for a lease
-		if g.name == "reconciler" {
-			s.System.ReconcileEvery = 300 * time.Millisecond
-			// An abandoned session ends within seconds and is logged immediately. After that, a missing
-			// entry proves that the email was not sent.
-			s.System.Env = maps.Clone(s.System.Env)
-			s.System.Env["NOTIFYD_SERVER_SESSION"], s.System.Env["NOTIFYD_PROVIDER_PROCESSING"] = "4s", "1s"
-		}
 		points := slices.DeleteFunc(CrashPoints(), func(p CrashPoint) bool { return p.Group != g.name })
-		all = append(all, withPoints(s, points, d.CrashCell))
+		s := crash("crash-"+g.name, g.title, g.proves, points, d.CrashCell)
+		s.OnDemand = true
+		s.Cost = runner.BaseCost // a few customers for each cell, and then it waits for a lease
+		all = append(all, s.With(func(s *runner.Setup) { addCrashGroup(&s.System, g.name) }))
 	}
 	return all
 }
 
+// addCrashGroup switches on the part of the system in which a group of crash points lies.
+func addCrashGroup(system *runner.System, group string) {
+	system.OwnTemplates = group == groupRequest
+	if group == "reconciler" {
+		system.ReconcileEvery = 300 * time.Millisecond
+		// An abandoned session ends within seconds and is logged immediately. After that, a missing
+		// entry proves that the email was not sent.
+		system.Env["NOTIFYD_SERVER_SESSION"] = "4s"
+		system.Env["NOTIFYD_PROVIDER_PROCESSING"] = "1s"
+	}
+}
+
 const crashTitle = "killed, or paused past its lease, at every crash point: "
 
-func crash(name, title string, proves []string) runner.Scenario {
+// crash returns the scenario of some points. want chooses their cells; nil: all.
+func crash(name, title string, proves []string, points []CrashPoint, want func(policy string, p CrashPoint, act string) bool) runner.Scenario {
+	chosen := func(v runner.Variant) (all []*crashCase) {
+		for _, p := range points {
+			for _, act := range []string{actKill, actPause} {
+				isWanted := want == nil || want(v.Policy, p, act)
+				if p.under(v.Policy) && isWanted {
+					all = append(all, &crashCase{Task: faults.NewTask(), point: p, act: act})
+				}
+			}
+		}
+		return all
+	}
+	variants := []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce(), runner.Idempotent()}
 	return runner.Scenario{
 		Name:     name,
 		Title:    crashTitle + title,
 		Proves:   proves,
-		Variants: []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce(), runner.Idempotent()},
-		// The minimum of faults is set per variant, from FaultsOf.
-		Minimums: evidence.Minimums{Confirmed: 10},
+		Variants: slices.DeleteFunc(variants, func(v runner.Variant) bool { return len(chosen(v)) == 0 }),
+		Setup:    func(v runner.Variant, _ uint64) runner.Setup { return crashSetup(chosen(v)) },
+		Expect:   80 * time.Second,
+	}
+}
+
+func crashSetup(cases []*crashCase) runner.Setup {
+	s := runner.Setup{
+		Minimums: evidence.Minimums{Confirmed: 10, Faults: len(cases)},
 		// The crash table states what must become of each email.
-		Undelivered:  func(runner.Variant, runner.Plan) int { return math.MaxInt32 },
+		Undelivered:  func(runner.Plan) int { return math.MaxInt32 },
 		Checks:       append(runner.EveryEmailWithEarlySweeper(), "cancel-is-honoured"),
 		System:       crashSystem(),
 		Load:         runner.Load{Baseline: 10, PerSecond: 20},
+		Faults:       func(env *runner.Env) []faults.Fault { return crashFaults(env, cases) },
 		Quiesce:      90 * time.Second,
 		FaultTimeout: 20 * time.Minute,
-		Expect:       80 * time.Second,
 	}
+	for _, c := range cases {
+		s.FaultNames = append(s.FaultNames, c.Name())
+	}
+	return s
 }
 
 // crashSample is a line of the table for each kind of process, for every run.
 func crashSample() runner.Scenario {
-	s := crash("crash-sample", "one of each kind of process", []string{"AC3", "M6-16", "A2-08", "A2-10"})
-	s.Variants = []runner.Variant{runner.AtLeastOnce()}
-	s.Expect = 100 * time.Second
 	short := []string{
 		"booking.after-commit", "outbox.before-mark@bookingd", "bridge.after-publish", "worker.after-claim",
 		"worker.after-250", "dlq.after-publish+refused", "mailevents.after-write",
 	}
-	return withPoints(s, slices.DeleteFunc(CrashPoints(), func(p CrashPoint) bool { return !slices.Contains(short, p.ID()) }), nil)
+	points := slices.DeleteFunc(CrashPoints(), func(p CrashPoint) bool { return !slices.Contains(short, p.ID()) })
+	s := crash("crash-sample", "one of each kind of process", []string{"AC3", "M6-16", "A2-08", "A2-10"}, points, nil)
+	s.Variants = []runner.Variant{runner.AtLeastOnce()}
+	s.Expect = 100 * time.Second
+	return s
 }
 
 func crashSystem() runner.System {
@@ -110,35 +138,6 @@ func crashSystem() runner.System {
 		// With a small prefetch, a paused process takes few wake-up messages, so most reach the running one.
 		"NOTIFYD_TICKET_CONSUMERS": "3", "NOTIFYD_TICKET_PREFETCH": "1", "NOTIFYD_MARKETING_PREFETCH": "1",
 	}
-	return s
-}
-
-// withPoints gives the scenario its points, of which want chooses cells; nil: all.
-func withPoints(s runner.Scenario, points []CrashPoint, want func(policy string, p CrashPoint, act string) bool) runner.Scenario {
-	if want == nil {
-		want = func(string, CrashPoint, string) bool { return true }
-	}
-	chosen := func(policy string) (all []*crashCase) {
-		for _, p := range points {
-			for _, act := range []string{actKill, actPause} {
-				if p.under(policy) && want(policy, p, act) {
-					all = append(all, &crashCase{Task: faults.NewTask(), point: p, act: act})
-				}
-			}
-		}
-		return all
-	}
-	s.FaultsOf = func(v runner.Variant) (names []string) {
-		for _, k := range chosen(v.Policy) {
-			names = append(names, k.Name())
-		}
-		return names
-	}
-	s.Variants = slices.DeleteFunc(s.Variants, func(v runner.Variant) bool { return len(s.FaultsOf(v)) == 0 })
-	for _, v := range s.Variants {
-		s.FaultNames = append(s.FaultNames, s.FaultsOf(v)...)
-	}
-	s.Faults = func(env *runner.Env) []faults.Fault { return crashFaults(env, chosen(env.Variant.Policy)) }
 	return s
 }
 
@@ -164,37 +163,18 @@ const (
 	crashFind = 30 * time.Second
 )
 
-// crashable is a target whose processes stop at crash points; the pipeline is one.
-type crashable interface {
-	targets.Target
-	runner.Changer
-	CrashPoints(process string) *targets.CrashPoints
-	States(ctx context.Context) (map[string]string, error)
-	PurgeRetryQueues(ctx context.Context) (int, error)
-	ExpireNow(ctx context.Context, keys []string) (int, error)
-	ProduceMalformedEvent(ctx context.Context, key, value string) error
-	ParkedLike(ctx context.Context, value string) (parked, alerts int, err error)
-	WriteRefusedEvent(ctx context.Context, name string) error
-	DeadEvent(ctx context.Context, name string) (bool, error)
-	ReplayOne(ctx context.Context, process, key string, attempts int) (targets.ReplayReport, error)
-	DiscardOne(ctx context.Context, process, key string) error
-	CampaignWhy(ctx context.Context, c targets.CampaignRequest) (targets.CampaignResult, evidence.OpOutcome, error)
-	CampaignKey(id, recipient string) string
-}
-
 // crashRun is what the faults of one variant share. They take place one after another.
 type crashRun struct {
 	env        *runner.Env
-	target     crashable         // nil: the target has no crash points
 	lastKilled map[string]string // kind of process → the last one that was killed or paused
 	latest     *crashCase        // the last one that was injected
 }
 
+// hasCrashPoints reports a pipeline whose processes stop at crash points.
+func hasCrashPoints(env *runner.Env) bool { return env.System.CrashPoints && env.Parts.Topics != nil }
+
 func crashFaults(env *runner.Env, cases []*crashCase) []faults.Fault {
 	r := &crashRun{env: env, lastKilled: map[string]string{}}
-	if t, ok := env.Target.(crashable); ok && env.System.CrashPoints {
-		r.target = t
-	}
 	all := make([]faults.Fault, len(cases))
 	for i, s := range cases {
 		s.run = r
@@ -255,7 +235,7 @@ func (s *crashCase) Harm() evidence.Harm {
 }
 
 func (s *crashCase) Available() error {
-	if s.run.target == nil {
+	if !hasCrashPoints(s.run.env) {
 		return errors.New("the target has no crash points, or was built without them")
 	}
 	return nil
@@ -318,7 +298,7 @@ func (s *crashCase) try(ctx context.Context) error {
 // other one leads and has the clients.
 func (s *crashCase) victim() targets.Process {
 	var kind []targets.Process
-	for _, p := range s.run.target.Processes() {
+	for _, p := range s.run.env.Target.Processes() {
 		if strings.HasPrefix(p.Name(), s.point.Process+"-") {
 			kind = append(kind, p)
 		}
@@ -373,12 +353,12 @@ func (s *crashCase) runBatch(ctx context.Context, victim targets.Process, passag
 
 func (s *crashCase) key(b runner.Booking) string {
 	if s.point.Path == pathOffer {
-		return s.run.target.CampaignKey(s.campaign(), b.Recipient)
+		return targets.CampaignKey(s.campaign(), b.Recipient)
 	}
 	if s.point.Group == groupRequest {
 		return targets.Notification{Key: b.ID}.DedupeKey()
 	}
-	return s.run.target.Key(b.ID, 1)
+	return s.run.env.Target.Key(b.ID, 1)
 }
 
 // campaign of this crash point. Each batch brings new recipients.
@@ -472,13 +452,13 @@ func (s *crashCase) Witness(ctx context.Context) (faults.Witness, error) {
 			text += ", and was resumed when another had finished its work"
 		}
 	}
-	return faults.Witness{Text: text, Count: 1, Keys: keys}, s.checkReported(ctx)
+	return faults.Witness{Text: text, Count: 1, Keys: keys}, s.checkReported(ctx, s.run.env.Parts.Tables.States)
 }
 
 // checkReported compares the reported status of each email with its row.
-func (s *crashCase) checkReported(ctx context.Context) error {
+func (s *crashCase) checkReported(ctx context.Context, readStates func(context.Context) (map[string]string, error)) error {
 	began, deadline := evidence.Now(), time.Now().Add(reportBound)
-	states, err := s.run.target.States(ctx)
+	states, err := readStates(ctx)
 	if err != nil {
 		return err
 	}
@@ -489,9 +469,9 @@ func (s *crashCase) checkReported(ctx context.Context) error {
 		key := s.key(b)
 		var reported string
 		err := infra.Until(ctx, 50*time.Millisecond, func() (_ bool, err error) {
-			reported, err = s.run.target.ReportedStatus(ctx, b.ID)
+			reported, err = s.run.env.Parts.Customer.ReportedStatus(ctx, b.ID)
 			if err == nil && !statusFits(states[key], reported) {
-				states, err = s.run.target.States(ctx) // the row may have changed since it was read
+				states, err = readStates(ctx) // the row may have changed since it was read
 			}
 			return err != nil || statusFits(states[key], reported) || time.Now().After(deadline), err
 		})

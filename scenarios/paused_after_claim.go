@@ -34,16 +34,22 @@ const (
 // takes the row, and another process delivers the email. When the worker is resumed, its lease has not run out, and
 // only the rule for a late final dot keeps it from sending a second copy.
 func pausedAfterClaim() runner.Scenario {
-	s := runner.Scenario{
-		Name:       "paused-after-claim",
-		Title:      "a worker is paused before MAIL FROM, and is resumed within its lease after the log reader has taken its row",
-		Proves:     []string{"OB-02", "OB-07"},
-		Variants:   []runner.Variant{runner.AtMostOnce()},
+	return runner.Scenario{
+		Name:     "paused-after-claim",
+		Title:    "a worker is paused before MAIL FROM, and is resumed within its lease after the log reader has taken its row",
+		Proves:   []string{"OB-02", "OB-07"},
+		Variants: []runner.Variant{runner.AtMostOnce()},
+		Setup:    pausedAfterClaimSetup,
+		Expect:   50 * time.Second,
+	}
+}
+
+func pausedAfterClaimSetup(runner.Variant, uint64) runner.Setup {
+	s := runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:     append(runner.EveryEmailWithEarlySweeper(), scenariocheck.TakenRowGetsNoDot, scenariocheck.NothingStaysUnknown, scenariocheck.ExactlyOnce),
 		System:     fastRetries(),
 		Load:       runner.Load{Baseline: 20, Bookings: 2500, PerSecond: runner.TicketRate, UntilFaultsEnd: true},
-		Expect:     50 * time.Second,
 		Quiesce:    fastRetriesQuiesce,
 		FaultNames: []string{faults.PausedAfterClaimName},
 	}
@@ -62,15 +68,14 @@ func pausedAfterClaim() runner.Scenario {
 func pauseAfterClaim(env *runner.Env) faults.Outage {
 	victim := env.Sender()
 	o := faults.Outage{Title: faults.PausedAfterClaimName, Target: victim.Name(), Processes: []string{victim.Name()}, Cleanup: victim.Resume}
-	target, ok := env.Target.(crashable)
-	if !ok {
+	if !hasCrashPoints(env) {
 		o.Unavailable = errors.New("the target has no crash points")
 		return o
 	}
 	o.Inject = func(ctx context.Context) (faults.Witness, error) {
 		wait := overdue.Begin(overdue.Progress)
 		for range pauseTries {
-			keys, err := pauseUntilResent(ctx, env, target)
+			keys, err := pauseUntilResent(ctx, env)
 			if err != nil {
 				return faults.Witness{}, err
 			}
@@ -89,14 +94,14 @@ func pauseAfterClaim(env *runner.Env) faults.Outage {
 const resentSQL = `SELECT dedupe_key FROM notifications WHERE status = 'SENT' AND token > 1 AND first_claimed_at < $1 AND sent_at > $1`
 
 // pauseUntilResent returns the emails that another process has delivered during one pause of the sender.
-func pauseUntilResent(ctx context.Context, env *runner.Env, target crashable) (keys []string, err error) {
+func pauseUntilResent(ctx context.Context, env *runner.Env) (keys []string, err error) {
 	conn, err := env.ConnectToEmails(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = conn.Close(ctx) }()
 	victim := env.Sender()
-	points := target.CrashPoints(victim.Name())
+	points := env.Parts.Services.CrashPoints(victim.Name())
 	if err := points.Arm(beforeMailFrom, "stop", 1); err != nil {
 		return nil, err
 	}

@@ -27,14 +27,15 @@ func reconcileWebhook() runner.Scenario {
 	s.Title = "the 200 is lost; webhooks (many are lost too) and the provider's list resolve the outcome"
 	s.Proves = []string{"OB-07", "A2-14"}
 	s.Variants = []runner.Variant{runner.AtMostOnceHTTP()}
-	// The interval is long, so that webhooks resolve some emails first.
-	s.System.ReconcileEvery = 3 * time.Second
-	s.FaultNames, s.FaultsOf = append(s.FaultsOf(s.Variants[0]), faultWebhooks), nil
-	s.Minimums.Faults = len(s.FaultNames)
-	s.Checks = append(s.Checks, scenariocheck.BouncesAreReported, scenariocheck.ReportsAreRecorded)
-	lose := s.Faults
-	s.Faults = func(env *runner.Env) []faults.Fault { return append(lose(env), newHooking(env)) }
-	return s
+	return s.With(func(s *runner.Setup) {
+		// The interval is long, so that webhooks resolve some emails first.
+		s.System.ReconcileEvery = 3 * time.Second
+		s.FaultNames = append(s.FaultNames, faultWebhooks)
+		s.Minimums.Faults = len(s.FaultNames)
+		s.Checks = append(s.Checks, scenariocheck.BouncesAreReported, scenariocheck.ReportsAreRecorded)
+		lose := s.Faults
+		s.Faults = func(env *runner.Env) []faults.Fault { return append(lose(env), newHooking(env)) }
+	})
 }
 
 const faultWebhooks = "lose-webhooks"
@@ -49,17 +50,10 @@ type hookServer interface {
 	Advance(d time.Duration)
 }
 
-// counting is a target whose mail service counts what it did.
-type counting interface {
-	runner.Changer
-	Counted(ctx context.Context, process, metric string) (float64, error)
-}
-
 // hooking loses, duplicates and forges webhooks, and lets some emails bounce.
 type hooking struct {
 	env    *runner.Env
 	server hookServer // nil: the mail server sends none
-	target counting   // nil: the target reports no status
 	back   []runner.Booking
 	rules  []string
 }
@@ -67,7 +61,6 @@ type hooking struct {
 func newHooking(env *runner.Env) *hooking {
 	h := &hooking{env: env, back: env.Plan.DuringFaults[:min(returned, len(env.Plan.DuringFaults))]}
 	h.server, _ = env.Mail.(hookServer)
-	h.target, _ = env.Target.(counting)
 	return h
 }
 
@@ -75,7 +68,7 @@ func (*hooking) Name() string   { return faultWebhooks }
 func (*hooking) Target() string { return "mail API" }
 
 func (h *hooking) Available() error {
-	if h.server == nil || h.target == nil {
+	if h.server == nil || h.env.Parts.Customer == nil {
 		return errors.New("the mail server sends no webhooks, or the target reports no status of emails")
 	}
 	return nil
@@ -131,11 +124,11 @@ func (h *hooking) Witness(ctx context.Context) (faults.Witness, error) {
 	if err := h.lie(ctx); err != nil {
 		return faults.Witness{}, err
 	}
-	byWebhook, err := h.target.Counted(ctx, "notifyd-1", `notifyd_webhooks_total{result="found"}`)
+	byWebhook, err := h.env.Parts.Services.Counted(ctx, "notifyd-1", `notifyd_webhooks_total{result="found"}`)
 	if err != nil {
 		return faults.Witness{}, err
 	}
-	listed, err := h.target.Counted(ctx, "notifyd-1", `notifyd_reconciled_total{result="found"}`)
+	listed, err := h.env.Parts.Services.Counted(ctx, "notifyd-1", `notifyd_reconciled_total{result="found"}`)
 	if err != nil {
 		return faults.Witness{}, err
 	}
@@ -186,7 +179,7 @@ func (h *hooking) awaitReported(ctx context.Context) ([]string, error) {
 	for i, b := range h.back {
 		keys[i] = h.env.Target.Key(b.ID, 1)
 		for {
-			status, err := h.target.ReportedStatus(ctx, b.ID)
+			status, err := h.env.Parts.Customer.ReportedStatus(ctx, b.ID)
 			if err != nil {
 				return nil, fmt.Errorf("reported status of the email of %s: %w", b.Recipient, err)
 			}
