@@ -44,7 +44,7 @@ func TestModelOfNotificationsAgreesWithWhatEachServerKeeps(t *testing.T) {
 }
 
 func requireNotifications(
-	t *testing.T, p *Model, render func(render.Rendering) (provider.Message, error), sender provider.EmailSender, fake *base.Fake, kept func(int64) ([]byte, bool),
+	t *testing.T, p *Model, renderEmail func(render.Rendering) (provider.Message, error), sender provider.EmailSender, fake *base.Fake, kept func(int64) ([]byte, bool),
 ) {
 	defer func() { require.NoError(t, sender.Close()) }()
 	for i := range 200 {
@@ -56,7 +56,7 @@ func requireNotifications(
 		if file, content := n.file(); n.Attachment > 0 {
 			in.Attachments = []contract.Attachment{{Filename: file, ContentType: pdf, Content: content}}
 		}
-		message, err := render(in)
+		message, err := renderEmail(in)
 		require.NoError(t, err)
 		_, err = sender.Send(t.Context(), message, nil)
 		require.NoError(t, err)
