@@ -178,7 +178,8 @@ func (s *Service) Cancel(ctx context.Context, id string) (o Order, err error) {
 		case tag.RowsAffected() == 0:
 			return ErrNotFound
 		}
-		if emails, err = s.emails.On(tx).Intake().Cancel(ctx, cancellation(id)); err != nil {
+		emails, err = s.emails.On(tx).Intake().Cancel(ctx, cancellation(id))
+		if err != nil {
 			return err
 		}
 		o, err = read(ctx, tx, id)

@@ -72,7 +72,8 @@ func (b laneBuilder) specs() []laneSpec {
 }
 
 func (b laneBuilder) build(l laneSpec) (*lane, error) {
-	t, slow := l.Type, l.SlowSends(b.cfg.SlowSends)
+	t := l.Type
+	slow := l.SlowSends(b.cfg.SlowSends)
 	// A pool of its own for each lane: marketing cannot take the tickets'
 	// connections (M6-17, TRAP-M6-6).
 	providers, err := b.providers.of(t, l.Workers()+slow)

@@ -67,7 +67,8 @@ func Erase(ctx context.Context, db *pgxpool.Pool, store *delivery.Store, p Perso
 		own = eraseStep{ordersTable.erase, found.orders, &r.Orders}
 	}
 	err = pgx.BeginFunc(ctx, db, func(tx pgx.Tx) (err error) {
-		if r.Cancelled, r.Messages, err = store.On(tx).Erasures().Erase(ctx, found.ids); err != nil {
+		r.Cancelled, r.Messages, err = store.On(tx).Erasures().Erase(ctx, found.ids)
+		if err != nil {
 			return err
 		}
 		r.BeingSent = len(found.ids) - r.Messages

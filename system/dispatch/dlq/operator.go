@@ -269,7 +269,8 @@ func (o Operator) Found(ctx context.Context, r Request) (*Mail, error) {
 		if err != nil {
 			return err
 		}
-		if out, err = store.Outcomes().Found(ctx, row.ID, ""); err != nil {
+		out, err = store.Outcomes().Found(ctx, row.ID, "")
+		if err != nil {
 			return err
 		}
 		if !out.Applied {

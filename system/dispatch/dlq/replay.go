@@ -134,7 +134,8 @@ func (p replay) batch(ctx context.Context, rows []delivery.Row) error {
 func (p replay) move(ctx context.Context, r delivery.Row) (out delivery.Outcome, err error) {
 	err = p.transaction(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		store := p.Store.On(tx)
-		if out, err = store.Resends().Replay(ctx, r.ID, p.request.Attempts); err != nil || !out.Applied {
+		out, err = store.Resends().Replay(ctx, r.ID, p.request.Attempts)
+		if err != nil || !out.Applied {
 			return err
 		}
 		if retention.IsPurged(out.Row) { // since it was listed

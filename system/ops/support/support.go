@@ -80,7 +80,8 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 func Handler(server *httpserver.Server, cfg Config) http.Handler {
 	p := &page{Config: cfg, store: delivery.New(cfg.Pool, cfg.Delivery), db: cfg.Pool}
 	p.Operator.Store, p.Operator.DB = p.store, cfg.Pool
-	p.Operator.Rows, p.Operator.Discards = p.store.Rows(), dlq.Audit{DB: cfg.Pool}
+	p.Operator.Rows = p.store.Rows()
+	p.Operator.Discards = dlq.Audit{DB: cfg.Pool}
 	p.tracer = trace.Tracer{
 		Store: p.store, Audit: dlq.Audit{DB: cfg.Pool}, Reports: resendhook.Reports{DB: cfg.Pool}, Monolith: cfg.Parked == nil, Pause: cfg.Pause,
 	}

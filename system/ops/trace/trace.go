@@ -210,7 +210,8 @@ func (t Tracer) ofKeyOrBooking(ctx context.Context, asked string) (Report, error
 		}
 	}
 	if s.BookingID != "" {
-		if s.Cancel, err = t.Store.Rows().CancelOf(ctx, s.BookingID); err != nil {
+		s.Cancel, err = t.Store.Rows().CancelOf(ctx, s.BookingID)
+		if err != nil {
 			return s, err
 		}
 	}
@@ -243,13 +244,15 @@ func (t Tracer) Mail(ctx context.Context, r delivery.Row) (Mail, error) {
 		m.ProviderID = *r.ProviderMsgID
 	}
 	var err error
-	if m.Alerts, err = t.Store.Rows().AlertsOf(ctx, alerts.Kinds(), r.DedupeKey); err != nil {
+	m.Alerts, err = t.Store.Rows().AlertsOf(ctx, alerts.Kinds(), r.DedupeKey)
+	if err != nil {
 		return m, err
 	}
 	for i := range m.Alerts {
 		m.Alerts[i].Details = logging.Mask(m.Alerts[i].Details)
 	}
-	if m.Events, err = t.Store.Rows().MailEventsOf(ctx, r); err != nil {
+	m.Events, err = t.Store.Rows().MailEventsOf(ctx, r)
+	if err != nil {
 		return m, err
 	}
 	facts, err := t.Facts(ctx, r)
