@@ -48,7 +48,7 @@ func drawLateRequest(r *rand.Rand) []Step {
 	return append(steps, Step{After: DrawEarly(r, time.Second), Do: pick(r, []Deed{Confirm, Cancel, Reopen}), Generation: 1})
 }
 
-// DrawRace draws up to three rounds of two to four requests. The first round has the confirmation.
+// DrawRace draws up to three rounds of up to four requests. The first round has the confirmation, which may be alone.
 func DrawRace(r *rand.Rand, monolith bool) (steps []Step) {
 	deeds := []Deed{Cancel, Cancel, Cancel, Confirm, Ask}
 	if !monolith {

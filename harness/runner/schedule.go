@@ -58,7 +58,7 @@ type Schedule struct {
 	// a whole campaign, and otherwise no such limit.
 	P95Limit Duration `json:"p95_limit,omitzero"`
 	// Timers and BatchSizes lower those of bookingd and notifyd, so that a short outage and few customers cross them.
-	// docs/harness/write-a-setup.md lists their names.
+	// docs/harness/write-a-scenario.md lists their names.
 	Timers     map[string]Duration `json:"timers,omitempty"`
 	BatchSizes map[string]int      `json:"batch_sizes,omitempty"`
 	// Attempts is how many an email gets, up to [maxAttempts]. 0 means [UsualAttempts], or the default with DefaultSettings.

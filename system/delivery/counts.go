@@ -14,7 +14,7 @@ import (
 type Counts struct {
 	Waiting int64 // PENDING and FAILED
 	Due     int64 // of those, the ones a worker could claim now
-	// OldestDue is since when the longest waiting of those is due, by the
+	// OldestDue is for how long the longest waiting of those has been due, by the
 	// database's clock; 0 when there is none.
 	OldestDue time.Duration
 	Sending   int64

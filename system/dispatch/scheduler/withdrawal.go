@@ -83,7 +83,7 @@ func (s *Scheduler) CutOffLane() *Lane {
 	return nil
 }
 
-// SetWithdrawn withdraws or resumes a lane. A withdrawn lane returns its waiting entries, and all entries that follow.
+// SetWithdrawn withdraws or resumes a lane. While a withdrawn lane is cut off, it returns its entries: see [Lane.returnEntries].
 func (l *Lane) SetWithdrawn(withdrawn bool) { l.withdrawn = withdrawn }
 
 func (l *Lane) isCutOff() bool {
