@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"golang.org/x/net/html"
+
+	"mailproof/fakes/internal/markup"
 )
 
 var (
@@ -32,8 +34,10 @@ type label struct {
 }
 
 // ActionLinks returns the links that may carry the email's action, such as a password reset, the most likely
-// first. It leaves out unsubscribe links, social profiles, and an image that leads to a home page.
+// first. It leaves out unsubscribe links, social profiles, an image that leads to a home page, and the links of hidden
+// elements.
 func (m Message) ActionLinks() []string {
+	m.HTML, _ = markup.SplitHidden(m.HTML[:min(len(m.HTML), maxSearched)])
 	labels, scores := m.labels(), map[string]int{}
 	links := slices.DeleteFunc(m.Links(), func(link string) bool {
 		l, path := labels[link], campaign.ReplaceAllString(origin.ReplaceAllString(link, ""), "")
@@ -82,7 +86,7 @@ func (m Message) labels() map[string]label {
 	for z := html.NewTokenizer(strings.NewReader(m.HTML[:min(len(m.HTML), maxSearched)])); z.Next() != html.ErrorToken; {
 		t := z.Token()
 		if t.Type != html.TextToken && t.Data == "a" {
-			link = strings.TrimSpace(attribute(t, "href"))
+			link = href(t)
 		}
 		switch l := labels[link]; {
 		case link == "" || len(l.text)+len(l.alt) > 400:
@@ -96,6 +100,11 @@ func (m Message) labels() map[string]label {
 	}
 	return labels
 }
+
+// ignoredInURL are the characters that a browser drops from a URL.
+var ignoredInURL = strings.NewReplacer("\t", "", "\r", "", "\n", "")
+
+func href(t html.Token) string { return ignoredInURL.Replace(strings.TrimSpace(attribute(t, "href"))) }
 
 func attribute(t html.Token, name string) string {
 	if i := slices.IndexFunc(t.Attr, func(a html.Attribute) bool { return a.Key == name }); i >= 0 {

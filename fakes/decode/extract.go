@@ -53,8 +53,10 @@ func (m Message) Links() []string {
 
 // Codes returns what a recipient may have to type, each once, in order of appearance. If some stand beside a
 // word such as "code" or "PIN", it returns only those, and named is true. Coupons come last.
-// Nothing inside a link is a code.
+// Nothing inside a link is a code. Hidden elements of the HTML count as its end.
 func (m Message) Codes() (codes []string, named bool) {
+	shown, hidden := markup.SplitHidden(m.HTML[:min(len(m.HTML), maxSearched)])
+	m.HTML = shown + hidden
 	codes, others := findCodes(m.prose("\n"))
 	if len(codes) > 0 {
 		return codes, true
@@ -138,7 +140,7 @@ func readHTML(source, betweenBlocks string) (links []string, text string) {
 			continue
 		}
 		inLink = t.Type == html.StartTagToken
-		if link := strings.TrimSpace(attribute(t, "href")); !noPage.MatchString(link) {
+		if link := href(t); !noPage.MatchString(link) {
 			links = append(links, link)
 		}
 	}

@@ -20,6 +20,8 @@ func Text(text string) string {
 			return -1
 		case isSpace:
 			r = ' '
+		case r == 'ς': // its capital is that of σ
+			r = 'σ'
 		}
 		afterSpace = isSpace
 		return unicode.ToLower(r)

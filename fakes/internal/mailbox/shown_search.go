@@ -9,6 +9,7 @@ import (
 
 	"mailproof/fakes/decode"
 	"mailproof/fakes/internal/fold"
+	"mailproof/fakes/internal/markup"
 )
 
 // ParseShownQuery reads a search of the page. It has Mailpit's grammar, but its terms find an email as the page
@@ -94,6 +95,7 @@ func (m *Message) shownSearchText() string {
 	raw, _ := m.stored()
 	email := m.box.Decode(raw)
 	texts := append(addressesAndSubject(m.fields(raw)), writtenTexts(email)...)
+	texts = append(texts, m.Shown().Snippet) // as in a mail client, it begins with a hidden preheader
 	for _, a := range email.Attachments {
 		if a.Type == "message/rfc822" || a.Type == "message/global" {
 			texts = append(texts, writtenTexts(m.box.Decode(a.Data))...)
@@ -109,6 +111,7 @@ var machineHeader = regexp.MustCompile(`(?i)^(?:content|mime|arc|list|thread|x-s
 	`^(?:received-spf|authentication-results|in-reply-to|references|user-agent|auto-submitted|precedence|importance|traceparent)$`)
 
 func writtenTexts(email decode.Message) []string {
+	email.HTML, _ = markup.SplitHidden(email.HTML)
 	texts := append(email.Links(), email.Text, renderedText(email.HTML))
 	for _, name := range slices.Sorted(maps.Keys(email.Header)) {
 		if machineHeader.MatchString(name) {

@@ -83,3 +83,16 @@ func TestEachBlockSeparatesWords(t *testing.T) {
 	}
 	require.Equal(t, "1234", renderedText("<b>12</b><o:p>34"))
 }
+
+func TestThePageFindsHiddenHTMLOnlyInTheSnippet(t *testing.T) {
+	s := newStore(ledger.Retention{})
+	s.add("ann@x", "Content-Type: text/html\r\n\r\n<div hidden>preheader</div><p>"+strings.Repeat("filler\r\n", 100)+
+		`Rech<span style="display:none">zzz</span>nung <template><a href="https://shop.test/ghost">a</a></template>`)
+	s.finds(t, map[string]int{"preheader": 1, "Rechnung": 1, "zzz": 0, "ghost": 0})
+}
+
+func TestBothFormsOfSigmaAreOneLetter(t *testing.T) {
+	s := newStore(ledger.Retention{})
+	s.add("ann@x", "Content-Type: text/plain; charset=utf-8\r\n\r\nΟΔΟΣ δρόμος")
+	s.finds(t, map[string]int{"οδος": 1, "ΔΡΌΜΟΣ": 1})
+}

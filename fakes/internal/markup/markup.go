@@ -1,4 +1,4 @@
-// Package markup knows where a browser separates the texts of HTML.
+// Package markup knows where a browser separates the texts of HTML, and which it hides.
 package markup
 
 import (
