@@ -1,6 +1,10 @@
 package verify
 
-import "mailproof/harness/evidence"
+import (
+	"strings"
+
+	"mailproof/harness/evidence"
+)
 
 var mistakesAreRefused = Check{
 	Name:      "mistakes-are-refused",
@@ -19,7 +23,7 @@ var mistakesAreRefused = Check{
 			if o.Name == evidence.OpUnsubscribe && o.Refused() {
 				r.Breach(o.Key, "its unsubscribe link was refused: %s", o.Err)
 			}
-			if o.Name != refusal || o.Outcome == evidence.OpUnknown {
+			if o.Name != refusal || o.Outcome == evidence.OpUnknown || lackedDatabase(e.faults, o) {
 				continue
 			}
 			r.Looked(1)
@@ -28,4 +32,10 @@ var mistakesAreRefused = Check{
 			}
 		}
 	},
+}
+
+// lackedDatabase reports a 503 during a fault of Postgres. Only the database can tell a booking that is too large from
+// the repeat of one that an earlier release has accepted.
+func lackedDatabase(faults faultLog, o *evidence.Op) bool {
+	return strings.Contains(o.Err, " got 503 ") && faults.ofServer(serverDatabase, overlaps(o.Call, o.Return)) != nil
 }
