@@ -2,6 +2,7 @@ package verify_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -26,7 +27,7 @@ func TestAMistakeMayGet503OnlyWhilePostgresIsBroken(t *testing.T) {
 		m := w.mail("b1")
 		call := m.op("refusal", evidence.OpFail)
 		call.Err = c.reply
-		if fault := w.pass(second).breaks(evidence.Stalled, c.broken, second); !c.later {
+		if fault := w.pass(time.Second).breaks(evidence.Stalled, c.broken, time.Second); !c.later {
 			fault.Start = call.Call
 		}
 		m.delivered()
