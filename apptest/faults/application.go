@@ -179,7 +179,13 @@ func arm(a *Application, p Params, rules []script.Rule, act func(context.Context
 	r := &armed{Application: a, Params: p, ids: map[string]bool{}}
 	o := Outage{
 		Prepare: func(context.Context) error { return r.add(rules...) },
-		Inject:  func(ctx context.Context) (Witness, error) { return act(ctx, r) },
+		Inject: func(ctx context.Context) (Witness, error) {
+			w, err := act(ctx, r)
+			if errors.Is(err, ErrNoMoment) { // nothing would release or excuse an email that met the rules later
+				r.holdNoMore(ctx, 0)
+			}
+			return w, err
+		},
 		Cleanup: func(context.Context) error { r.remove(); return nil },
 	}
 	if act == nil {
