@@ -236,7 +236,7 @@ func TestWhatRequirementsMayNotName(t *testing.T) {
 	t.Parallel()
 	for shown, want := range map[string][]string{
 		"`lost-reply/at-most-once`, `ac1`, `lab-flag`, `crash-worker/idempotent`, `auto-ack`, invariant `nothing-lost`, `make lint`": nil,
-		"delivery.TestLabC1, .TestLabC2, notifyd.TestOneEventIsOneMail, targets.TestEveryHopNamesTheMail, docs/adr/0009":             nil,
+		"delivery.TestLabC1, .TestLabC2, cmd/notifyd.TestOneEventIsOneMail, targets.TestEveryHopNamesTheMail, docs/adr/0009":         nil,
 		"`t6.9`":                       {"scenario, cell, mutant, invariant or command t6.9"},
 		"`lost-reply/soon`":            {"scenario, cell, mutant, invariant or command lost-reply/soon"},
 		"`make coffee`":                {"scenario, cell, mutant, invariant or command make coffee"},
