@@ -107,7 +107,7 @@ func TestSelect(t *testing.T) {
 		}
 		return got
 	}
-	require.Len(t, cells(), 91+3*len(targets.Releases())+len(handoverCases())+len(cancelInOutage().Variants), "without those on demand")
+	require.Len(t, cells(), 93+3*len(targets.Releases())+len(handoverCases())+len(cancelInOutage().Variants), "without those on demand")
 	require.Equal(t, []string{"kill-mid-send/at-least-once", "kill-mid-send/at-most-once"}, cells("kill-mid-send"))
 	require.Equal(t, []string{"kill-mid-send/at-most-once"}, cells("kill-mid-send/at-most-once"))
 	require.Equal(t, []string{"lost-reply/idempotent-http"}, cells("lost-reply/idempotent-http"))

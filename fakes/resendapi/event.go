@@ -86,13 +86,13 @@ func (k *hooks) payload(m *message) []byte {
 	}
 	switch m.event {
 	case "email.bounced":
-		kind := cmp.Or(m.to.outcome.bounce, "Permanent")
+		kind := cmp.Or(m.to.outcome.cause, "Permanent")
 		x.Data.Bounce = &bounced{
 			Type: kind, SubType: bounceTypes[kind], Message: "The recipient's mail server did not take the mail.",
 			Diagnostic: []string{"smtp; 550 5.1.1 no such mailbox"},
 		}
 	case "email.failed":
-		x.Data.Failed = &reason{Reason: "failed_by_script"}
+		x.Data.Failed = &reason{Reason: cmp.Or(m.to.outcome.cause, "failed_by_script")}
 	case "email.suppressed":
 		x.Data.Suppressed = &reason{Type: "OnAccountSuppressionList", Message: "The recipient is on the account's suppression list."}
 	}

@@ -63,9 +63,9 @@ func overallOutcome(recipients []recipient) deliveryOutcome {
 
 // deliveryOutcome is what becomes of an email after it was sent.
 type deliveryOutcome struct {
-	kind   script.Kind // Deliver, Bounce …
-	after  time.Duration
-	bounce string // type of a bounce; "" for Permanent
+	kind  script.Kind // Deliver, Bounce …
+	after time.Duration
+	cause string // the type of a bounce, or the reason of a failure; "" for the usual one
 }
 
 // testAddress knows Resend's addresses for tests; a +label behind the name is

@@ -54,7 +54,7 @@ const (
 	Bounce   script.Kind = "bounce"   // Action.Error is its type: Permanent, Transient …
 	Complain script.Kind = "complain" // delivered, then complained
 	Suppress script.Kind = "suppress"
-	Fail     script.Kind = "fail"
+	Fail     script.Kind = "fail"  // Action.Error is its reason, such as reached_daily_quota
 	Defer    script.Kind = "defer" // delivery_delayed, delivered For later
 
 	// BadSignature signs a webhook wrongly, StaleTimestamp dates and signs it
@@ -96,8 +96,8 @@ func checkAction(a script.Action) error {
 	switch {
 	case a.Kind == Bounce:
 		return checkBounce(a)
-	case a.Kind != script.Reply && a.Error != "":
-		return errors.New("action.error goes with \"reply\" and \"bounce\" only")
+	case a.Kind != script.Reply && a.Kind != Fail && a.Error != "":
+		return errors.New(`action.error goes with "reply", "bounce" and "fail" only`)
 	case a.Kind == script.Reply:
 		return checkReply(a)
 	}

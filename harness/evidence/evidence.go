@@ -264,6 +264,12 @@ const (
 	Indeterminate FaultOutcome = "indeterminate"
 )
 
+// Pause is a time in which each sender is to probe a server once in ProbeGap, and to send it nothing else.
+type Pause struct {
+	Span
+	ProbeGap time.Duration `json:"probe_gap"`
+}
+
 // Fault is one fault that the run injected, written when it was removed.
 type Fault struct {
 	Name    string       `json:"name"`
@@ -287,6 +293,8 @@ type Fault struct {
 	Refused []Span `json:"refused,omitempty"`
 	// Early is how many requests came before the Retry-After that it had given on their connection.
 	Early int `json:"early,omitempty"`
+	// Pause is set if it has given the senders a reason to pause its server.
+	Pause Pause `json:"pause,omitzero"`
 	// Delays are patterns (path.Match, lower case) of the recipients whose emails it
 	// delays: all others must be as fast as without it. Nil: it may delay every email.
 	Delays []string `json:"delays,omitempty"`

@@ -34,6 +34,8 @@ const (
 	MailServer Server = "mail server"
 	// SMSProvider is not a MailServer: its faults excuse nothing that happens to an email.
 	SMSProvider Server = "SMS provider"
+	// BackupProvider is not a MailServer either: its faults are no reason to avoid the primary.
+	BackupProvider Server = "backup provider"
 )
 
 // Effect is what happens to a server or a process.

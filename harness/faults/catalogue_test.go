@@ -91,7 +91,7 @@ func scenarioTable() string {
 func inASchedule(k Kind) string {
 	words := map[Needs]string{
 		NeedsPipeline: "pipeline", NeedsSMTP: "SMTP", NeedsHTTP: "API", NeedsDuration: "`lasts`", NeedsShare: "`share`", NeedsOwnAddress: "no shared addresses", NeedsDelay: "`delay`", NeedsRecipients: "`aimed_at`", NeedsBackup: "`backup`",
-		NeedsOneSender: "`one_sender`", NeedsTimes: "`times`", NeedsStages: "`stages`", NeedsTurn: "`in_turn`",
+		NeedsOneSender: "`one_sender`", NeedsTimes: "`times`", NeedsStages: "`stages`", NeedsTurn: "`in_turn`", NeedsLogin: "`login`", NeedsReports: "`reconcile`",
 	}
 	var has []string
 	for _, need := range slices.Sorted(maps.Keys(words)) {

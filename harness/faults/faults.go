@@ -72,8 +72,9 @@ type Witness struct {
 	Keys  []string // emails that it affected, when it affects single emails
 	// Held and Refused: see [evidence.Fault].
 	Held, Refused []evidence.Span
-	// Early: see [evidence.Fault].
+	// Early and Pause: see [evidence.Fault].
 	Early int
+	Pause evidence.Pause
 }
 
 // ErrPanic marks a panic inside a fault: the harness is broken, not the system.
@@ -209,6 +210,7 @@ func (r *Run) Witness(ctx context.Context) error {
 	}
 	r.record.Witness, r.record.Count, r.record.Keys = w.Text, w.Count, w.Keys
 	r.record.Held, r.record.Refused, r.record.Early = w.Held, w.Refused, w.Early
+	r.record.Pause = w.Pause
 	return nil
 }
 

@@ -35,6 +35,8 @@ type Kind struct {
 	Check string
 	// Settings are variables that the system has in such a schedule.
 	Settings map[string]string
+	// Constants are those of notifyd that such a schedule sets, by their names in the build with crash points.
+	Constants map[string]string
 	// Lasts is the length of a fault that must outlast a timer of the system. It replaces [Params.Lasts].
 	Lasts time.Duration
 	// Certain faults always have a witness. Without one, the tested system has failed.
@@ -104,6 +106,8 @@ const (
 	NeedsProxies
 	// NeedsSettling: it must stay in place until no email is pending.
 	NeedsSettling
+	// NeedsLogin: the system logs in to the SMTP server.
+	NeedsLogin
 )
 
 // Group is a set of faults that meet different emails and do not hide each other, so that one run
@@ -131,15 +135,20 @@ const (
 	GroupInTurn   // each would hide the others, so they come one after the other
 	GroupDamage
 	GroupList
-	GroupFailover // the system has a backup provider
-	GroupQueues   // one queue fails, and the broker works
-	GroupBacklog  // events wait in Kafka
-	GroupRepeats  // what the system has had comes again, which would hide the loss of an event
-	GroupSweeper  // the system has its sweeper, which would hide the loss of a message
-	GroupSilence  // one server after the other is silent until the system has given it up
-	GroupBusy     // the primary works, and is too slow for its emails
-	GroupScarce   // the lanes compete for connections and for a rate
-	GroupBlocked  // emails wait behind one domain, or at one instance
+	GroupFailover      // the system has a backup provider
+	GroupQueues        // one queue fails, and the broker works
+	GroupBacklog       // events wait in Kafka
+	GroupRepeats       // what the system has had comes again, which would hide the loss of an event
+	GroupSweeper       // the system has its sweeper, which would hide the loss of a message
+	GroupSilence       // one server after the other is silent until the system has given it up
+	GroupBusy          // the primary works, and is too slow for its emails
+	GroupScarce        // the lanes compete for connections and for a rate
+	GroupBlocked       // emails wait behind one domain, or at one instance
+	GroupCutOff        // a firewall keeps one instance from the mail server
+	GroupBackupFails   // the backup does not work either
+	GroupPartialOutage // the primary fails for new logins, or for one recipient
+	GroupPauses        // a provider gives accepted messages up
+	GroupBudget        // a quota is used up, and a rate is learned
 
 	// Unsearched is for faults that only a written schedule has: see docs/reference/faults.md.
 	Unsearched

@@ -11,8 +11,9 @@ import (
 
 // Site is a tested system that runs, as faults reach it. What the system lacks is zero.
 type Site struct {
-	// Mail is the mail server that the system sends to.
+	// Mail is the mail server that the system sends to, and Backup its backup provider.
 	Mail    WatchedMailServer
+	Backup  WatchedMailServer
 	Stack   infra.Stack
 	Proxies *Proxies
 
@@ -71,6 +72,8 @@ type Users interface {
 	Book(ctx context.Context, id string, n int, domain string)
 	// BookAs lets one more customer book with this address.
 	BookAs(ctx context.Context, id, address string)
+	// BookByPhone lets n more customers book, who get an SMS and no email.
+	BookByPhone(ctx context.Context, id string, n int)
 	// ReplayDead lets two operators replay the DEAD emails at the same time.
 	ReplayDead(ctx context.Context) (Witness, error)
 	// ExpiringCampaign submits more marketing than can be sent before it expires.

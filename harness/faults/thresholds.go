@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -13,19 +14,30 @@ import (
 	"mailproof/harness/evidence"
 )
 
-// The faults of this file outlast a timer or fill a capacity of the sending side. Each has a length of its own,
+// The faults of the files thresholds*.go outlast a timer or fill a capacity of the sending side. Each has a length of its own,
 // [Kind.Lasts], and a witness only if the mail server saw the threshold crossed.
 
 // The names of these faults.
 const (
-	PrimaryStalls     = "primary-stalls"
-	PrimaryBusy       = "primary-busy"
-	PrimaryThrottles  = "primary-throttles"
-	ConnectionsScarce = "connections-scarce"
-	RateReached       = "rate-reached"
-	QuotaReached      = "quota-reached"
-	InstanceRefused   = "one-instance-refused"
-	DomainSilent      = "one-domain-silent"
+	PrimaryStalls        = "primary-stalls"
+	PrimaryBusy          = "primary-busy"
+	PrimaryThrottles     = "primary-throttles"
+	ConnectionsScarce    = "connections-scarce"
+	RateReached          = "rate-reached"
+	QuotaReached         = "quota-reached"
+	InstanceRefused      = "one-instance-refused"
+	DomainSilent         = "one-domain-silent"
+	InstanceDenied       = "one-instance-denied"
+	InstanceCutOff       = "one-instance-cut-off"
+	PrimaryLoginsFail    = "primary-logins-fail"
+	RecipientThrottled   = "one-recipient-throttled"
+	BothProvidersStall   = "both-providers-stall"
+	BackupRejectsLogin   = "backup-rejects-login"
+	AccountFailsLate     = "account-fails-late"
+	SMSSenderFails       = "sms-sender-fails"
+	QuotaRenews          = "quota-renews"
+	BacklogOutlastsStart = "backlog-outlasts-start"
+	ThrottlesAtRandom    = "throttles-at-random"
 )
 
 const (
@@ -56,7 +68,66 @@ var (
 	lowRate       = map[string]string{"NOTIFYD_PROVIDER_RATE": strconv.Itoa(statedRate), "MONOLITHD_PROVIDER_RATE": strconv.Itoa(statedRate)}
 	lowQuota      = map[string]string{"NOTIFYD_PROVIDER_DAILY_QUOTA": strconv.Itoa(statedQuota)}
 	smallPrefetch = map[string]string{"NOTIFYD_TICKET_CONSUMERS": "8", "NOTIFYD_TICKET_PREFETCH": "2", "MONOLITHD_WORKERS": "8", "MONOLITHD_SLOW_SENDS": "8"}
+	// shortStart is less than a process needs to join its consumer group.
+	shortStart = map[string]string{"backlog.total-timeout": "100ms"}
 )
+
+// rateExceeded is Amazon SES's throttle.
+func rateExceeded() script.Builder {
+	return script.On(smtp.StageDot, script.Reply).Code(454).Text("Throttling failure: Maximum sending rate exceeded.")
+}
+
+// phase is a part of a fault, in which a server follows these rules.
+type phase struct {
+	lasts time.Duration
+	rules []script.Rule
+}
+
+// inPhases applies one set of rules after the other. Its witness is what see returns afterwards.
+func inPhases(server MailServer, see func() Witness, phases ...phase) Outage {
+	all := &MailRules{Server: server}
+	for _, ph := range phases {
+		all.Rules = append(all.Rules, ph.rules...)
+	}
+	return Outage{Target: all.Target(), Cleanup: all.Remove, Inject: func(ctx context.Context) (Witness, error) {
+		for _, ph := range phases {
+			rules := &MailRules{Server: server, Rules: ph.rules}
+			if err := rules.Inject(ctx); err != nil {
+				return Witness{}, err
+			}
+			if err := errors.Join(For(ph.lasts)(ctx), rules.Remove(ctx)); err != nil {
+				return Witness{}, err
+			}
+		}
+		return see(), nil
+	}}
+}
+
+// hitBy counts the attempts to which a server has applied a rule.
+func hitBy(server MailServer, rule script.Rule) (n int) {
+	for _, a := range server.Ledger() {
+		if slices.Contains(a.Rules, rule.ID) {
+			n++
+		}
+	}
+	return n
+}
+
+// closedSessions returns those of an SMTP server that have ended since a time.
+func closedSessions(server MailServer, since int64) []ledger.Session {
+	all := server.(*smtp.Server).Sessions()
+	return slices.DeleteFunc(all, func(s ledger.Session) bool { return s.To < since })
+}
+
+// sessionsHitBy counts the closed sessions to which an SMTP server has applied a rule outside of any email.
+func sessionsHitBy(server MailServer, rule script.Rule) (n int) {
+	for _, s := range closedSessions(server, 0) {
+		if slices.Contains(s.Rules, rule.ID) {
+			n++
+		}
+	}
+	return n
+}
 
 // storedSince returns the emails that a mail server has stored from a time on.
 func storedSince(server MailServer, from int64) (stored []ledger.Attempt) {
@@ -123,15 +194,6 @@ func quotaReached(s Site, p Params) Outage {
 		within(ctx, p.Lasts, func() bool { return beyond() > 0 })
 		return counted(beyond(), fmt.Sprintf("emails were accepted beyond the quota of %d", statedQuota)), ctx.Err()
 	}}
-}
-
-func instanceRefused(s Site, p Params) Outage {
-	if s.Senders < 2 {
-		return Outage{Unavailable: errors.New("it needs two senders")}
-	}
-	rule := script.On(smtp.StageMail, script.Reply).Code(451).ID(p.ID).Rule()
-	rule.Match.Client = s.Sender.Name() + "*"
-	return (&MailRules{Server: s.Mail, Rules: []script.Rule{rule}}).During(p.Lasts)
 }
 
 func domainSilent(s Site, p Params) Outage {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -128,6 +129,11 @@ func (h *Webhooks) Open() (n int) {
 		}
 	}
 	return n + int(h.waiting.Load())
+}
+
+// hasAccepted reports that the system has answered a webhook of the mail API about an email with 2xx.
+func (h *Webhooks) hasAccepted(event, key string) bool {
+	return slices.ContainsFunc(h.api.Deliveries(), func(d resendapi.Delivery) bool { return d.Event == event && d.Key == key && d.Status/100 == 2 })
 }
 
 // webhooksForged sends each email.delivered first as a bounce, with the signature of the true one.

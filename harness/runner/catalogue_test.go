@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 	"mailproof/harness/infra"
 	"mailproof/harness/runner"
 	"mailproof/harness/targets/settings"
@@ -156,9 +157,13 @@ func TestOnlyAScheduleWithThresholdsLeavesTheReleaseBuild(t *testing.T) {
 	t.Parallel()
 	for _, s := range scenarios.All(scenarios.Draw{}) {
 		for _, v := range s.Variants {
-			system := s.For(v, 1).System
-			require.NotContains(t, system.Env, runner.Failpoints, s.Name)
-			require.False(t, system.HasShortTimers(), s.Name)
+			setup := s.For(v, 1)
+			lowersConstants := slices.ContainsFunc(setup.FaultNames, func(name string) bool {
+				k, _ := faults.Find(faults.InSchedules, name)
+				return len(k.Constants) > 0
+			})
+			require.Equal(t, lowersConstants, setup.System.Env[runner.Failpoints] != "", s.Name)
+			require.False(t, setup.System.HasShortTimers(), s.Name)
 		}
 	}
 }

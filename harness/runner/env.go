@@ -94,7 +94,7 @@ func (env *Env) Site() faults.Site {
 		mailTopic = env.Parts.Topics.Mail
 	}
 	return faults.Site{
-		Mail: env.Mail, Stack: env.Stack, Proxies: env.Proxies, Monolith: env.System.Monolith,
+		Mail: env.Mail, Backup: env.Backup, Stack: env.Stack, Proxies: env.Proxies, Monolith: env.System.Monolith,
 		Sender: env.Sender(), Front: env.Process("bookingd-1"), Senders: max(1, env.System.MailServices),
 		Vhost: env.Vhost, Brokers: env.Brokers, Topic: env.Topic, Group: env.Group, Users: users{env}, CancelLatest: env.cancelLatest,
 		Log: env.log, Webhooks: env.Webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,

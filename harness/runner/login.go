@@ -75,6 +75,8 @@ func (s Schedule) loginProblem() error {
 		return fmt.Errorf("oauth is %q, and must be one of %s, with an SMTP server", s.OAuth, strings.Join(tokenWays, ", "))
 	case s.OAuth == "" && s.Needs(faults.NeedsOAuth):
 		return errors.New(`a fault of the token needs "oauth"`)
+	case !s.Login && s.OAuth == "" && s.Needs(faults.NeedsLogin):
+		return errors.New(`a fault of the login needs "login": true`)
 	}
 	return nil
 }

@@ -33,8 +33,9 @@ func (s Schedule) checks() []string {
 	addIf(s.Needs(faults.NeedsDesk), "commands-are-true")
 	addIf(s.Marketing > 0 && !s.WholeCampaign, "stop-is-honoured")
 	for _, f := range s.Faults {
-		check := scheduledKind(f.Name).Check
-		addIf(check != "", check)
+		k := scheduledKind(f.Name)
+		addIf(k.Check != "", k.Check)
+		addIf(k.MaxDelay > 0, "delay-is-bounded")
 	}
 	addIf(s.Needs(faults.NeedsBackup), FailoverChecks()...)
 	addIf(s.asksProvider() && s.HTTP(), scenariocheck.BouncesAreReported)

@@ -56,6 +56,10 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf(`the fault %s needs "backup": true`, name)
 	case (s.WholeCampaign || s.BehindMarketing) && name == faults.QuotaReached:
 		return fmt.Errorf("the fault %s cannot run with whole_campaign or behind_marketing, because the campaign would wait for a day", name)
+	case s.Marketing == 0 && name == faults.QuotaRenews:
+		return fmt.Errorf("the fault %s needs marketing, because only that waits for a quota", name)
+	case s.has(faults.QuotaReached) && name == faults.QuotaRenews:
+		return fmt.Errorf("the fault %s cannot run with %s, which sets another quota", name, faults.QuotaReached)
 	case len(f.AimedAt) > 0 && k.Needs&faults.NeedsRecipients == 0:
 		return fmt.Errorf("the fault %s takes no aimed_at (%s)", name, faultReference)
 	case !s.OneSender && k.Needs&faults.NeedsOneSender != 0:
@@ -64,8 +68,8 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf(`the fault %s needs "in_turn": true, because it must begin with a system that works`, name)
 	case name == faults.OrderAnswerLostName && !s.Monolith:
 		return fmt.Errorf(`the fault %s needs "monolith": true; the pipeline has answer-lost-booking`, name)
-	case name == faults.ClockWrongName && len(s.Timers)+len(s.BatchSizes) > 0:
-		return fmt.Errorf("the fault %s cannot run with timers or batch_sizes, because each needs a build of its own", name)
+	case name == faults.ClockWrongName && s.lowersThresholds():
+		return fmt.Errorf("the fault %s cannot run with timers or batch_sizes, or with a fault that lowers a threshold, because each needs a build of its own", name)
 	case name == faults.PausedName && (s.NoSweeper || s.DefaultSettings || s.BehindMarketing):
 		return fmt.Errorf("the fault %s cannot run with no_sweeper, default_settings or behind_marketing: it needs the sweeper, and a lease of %s", name, shortLease)
 	case name == faults.PausedName && f.Lasts.D() < MinHeldPause:

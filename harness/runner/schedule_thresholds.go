@@ -46,6 +46,7 @@ func timers() []threshold[time.Duration] {
 		{"scheduler.failure-memory", "a circuit breaker forgets its failures", "", 3 * s, 4 * s, 2 * time.Minute},
 		{"scheduler.throttles-fail-after", "a provider that only throttles counts as failed", "", 3 * s, 4 * s, 15 * s},
 		{"failover.probe-interval", "an idle backup is probed again", "", s, 3 * s, 15 * time.Minute},
+		{"failover.incident-gap", "a further failover raises another alert", "", s, 2 * s, 10 * time.Minute},
 		{"gate.stall-timeout", "scheduled emails wait for a group that commits nothing, so notifyd connects to Kafka anew", "", 2 * s, 4 * s, 15 * s},
 	}
 }
@@ -125,11 +126,20 @@ func rangeProblem[T int | time.Duration](field string, all []threshold[T], value
 	return nil
 }
 
-// withThresholds gives the system the schedule's timers and batch sizes.
+// withThresholds gives the system the schedule's timers and batch sizes, and the constants that its faults need.
 func (s Schedule) withThresholds(system *System) {
-	constants := slices.Concat(setThresholds(system.Env, timers(), s.timerValues()), setThresholds(system.Env, batchSizes(), s.BatchSizes))
-	if len(constants) > 0 {
-		system.Env[failpoints] = strings.Join(constants, ";")
+	constants := map[string]string{}
+	setThresholds(system.Env, constants, timers(), s.timerValues())
+	setThresholds(system.Env, constants, batchSizes(), s.BatchSizes)
+	for _, f := range s.Faults {
+		maps.Copy(constants, scheduledKind(f.Name).Constants)
+	}
+	var entries []string
+	for _, name := range slices.Sorted(maps.Keys(constants)) {
+		entries = append(entries, name+"=set:"+constants[name])
+	}
+	if len(entries) > 0 {
+		system.Env[failpoints] = strings.Join(entries, ";")
 	}
 	if timeout, ok := s.Timers[relayDeliveryTimeout]; ok {
 		system.Env["BOOKINGD_RELAY_PRODUCE_TIMEOUT"] = (timeout.D() / 2).String()
@@ -141,16 +151,21 @@ func (s Schedule) withThresholds(system *System) {
 	}
 }
 
-// setThresholds adds the settings to env, and returns the constants as entries of [failpoints].
-func setThresholds[T int | time.Duration](env map[string]string, all []threshold[T], values map[string]T) (constants []string) {
+// setThresholds adds each value to env if it has a setting, and otherwise to constants.
+func setThresholds[T int | time.Duration](env, constants map[string]string, all []threshold[T], values map[string]T) {
 	for _, t := range all {
 		switch value, isSet := values[t.name]; {
 		case !isSet:
 		case t.variable != "":
 			env[t.variable] = fmt.Sprint(value)
 		default:
-			constants = append(constants, fmt.Sprintf("%s=set:%v", t.name, value))
+			constants[t.name] = fmt.Sprint(value)
 		}
 	}
-	return constants
+}
+
+// lowersThresholds reports that the services may have to be built with crash points.
+func (s Schedule) lowersThresholds() bool {
+	hasConstants := func(f Scheduled) bool { return len(scheduledKind(f.Name).Constants) > 0 }
+	return len(s.Timers)+len(s.BatchSizes) > 0 || slices.ContainsFunc(s.Faults, hasConstants)
 }

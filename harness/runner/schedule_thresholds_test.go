@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 	"mailproof/harness/targets/settings"
 	"mailproof/internal/docgen"
 )
@@ -45,6 +46,18 @@ func TestASavedScheduleGivesTheServicesItsThresholds(t *testing.T) {
 	require.Equal(t, "5", run.meta().Params[evidence.ParamKafkaBatch])
 }
 
+func TestAFaultLowersItsConstantsWhateverTheScheduleSays(t *testing.T) {
+	t.Parallel()
+	s := oneCustomer()
+	s.Backup = true
+	s.Timers = map[string]Duration{"failover.probe-interval": Duration(time.Minute), "handover.after": Duration(2 * time.Second)}
+	s.Faults = []Scheduled{{Name: faults.BackupRejectsLogin}}
+	scenario, err := s.Scenario("schedule")
+	require.NoError(t, err)
+	want := "failover.probe-interval=set:1s;failover.rejected-probe-interval=set:4s;handover.after=set:2s"
+	require.Equal(t, want, scenario.Sample().System.Env["FAILPOINTS"])
+}
+
 func TestAThresholdOutsideItsRangeIsRefused(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*Schedule){
@@ -52,7 +65,16 @@ func TestAThresholdOutsideItsRangeIsRefused(t *testing.T) {
 		`batch_sizes: campaign.batch is 251, and must be from 16 to 2`: func(s *Schedule) { s.BatchSizes = map[string]int{"campaign.batch": 251} },
 		`batch_sizes has no "kafka.bach"`:                              func(s *Schedule) { s.BatchSizes = map[string]int{"kafka.bach": 5} },
 		`timers has no "lease"`:                                        func(s *Schedule) { s.Timers = map[string]Duration{"lease": Duration(time.Second)} },
-		`monolithd has no timers`:                                      func(s *Schedule) { s.Monolith, s.BatchSizes = true, map[string]int{"kafka.batch": 5} },
+		`quota-renews needs marketing`:                                 func(s *Schedule) { s.Faults = []Scheduled{{Name: faults.QuotaRenews}} },
+		`needs "login": true`:                                          func(s *Schedule) { s.Backup, s.Faults = true, []Scheduled{{Name: faults.PrimaryLoginsFail}} },
+		`a fault that lowers a threshold`: func(s *Schedule) {
+			s.InTurn = true
+			s.Minimums.Confirmed = 1
+			s.Customers = nil
+			s.Generated = &GeneratedCustomers{PerSecond: 10}
+			s.Faults = []Scheduled{{Name: faults.InstanceCutOff}, {Name: faults.ClockWrongName}}
+		},
+		`monolithd has no timers`: func(s *Schedule) { s.Monolith, s.BatchSizes = true, map[string]int{"kafka.batch": 5} },
 	} {
 		s := oneCustomer()
 		change(&s)
@@ -115,6 +137,12 @@ func TestTheServicesReadEachThreshold(t *testing.T) {
 	}
 	for _, b := range batchSizes() {
 		note(b.name, b.variable, b.shipped)
+	}
+	for _, k := range faults.Catalogue() {
+		for name := range k.Constants {
+			listed[name] = true
+			require.NotZero(t, k.Needs&faults.NeedsPipeline, "%s: monolithd has no build with crash points", k.Name)
+		}
 	}
 	require.Equal(t, listed, read)
 }

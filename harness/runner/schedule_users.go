@@ -10,6 +10,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
+	"mailproof/harness/faults/responses"
 	"mailproof/harness/verify/scenariocheck"
 	"mailproof/internal/sleep"
 )
@@ -29,6 +30,18 @@ func (u users) Book(ctx context.Context, id string, n int, domain string) {
 func (u users) BookAs(ctx context.Context, id, address string) {
 	one := []Booking{{ID: DrawUUID(u.Rand(id)), Recipient: address}}
 	NewClients(u.Target, evidence.Now, u.Record).Drive(ctx, evidence.Now(), one, nil)
+}
+
+func (u users) BookByPhone(ctx context.Context, id string, n int) {
+	const firstNumber = 1_000_000 // the customers of a schedule have lower ones
+	r := u.Rand(id)
+	more := make([]Booking, n)
+	first := firstNumber + r.IntN(8*firstNumber)
+	for i := range more {
+		more[i] = Booking{ID: DrawUUID(r), Recipient: fmt.Sprintf("%s-%d@customers.test", id, i)}
+		u.Parts.Bookings.BySMS(more[i].ID, responses.PhoneNumber(responses.AcceptedNumber, first+i), true)
+	}
+	NewClients(u.Target, evidence.Now, u.Record).Drive(ctx, evidence.Now(), more, nil)
 }
 
 func (u users) MalformedEvents(id string) (int, func(context.Context, int) error) {

@@ -31,7 +31,7 @@ const outageAfter = 5
 var alertsAreTrue = Check{
 	Name: "alerts-are-true",
 	Statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED really had that status. " +
-		"A rejected sender or a failover is reported only after a failed attempt, and an unavailable mail server only after five failed attempts. " +
+		"A rejected sender or a failover is reported only after a failed attempt or a report about the account, and an unavailable mail server only after five failed attempts. " +
 		"An outage is reported only after three emails have failed or are unanswered, the first for a minute.",
 	needs:   needsWAL,
 	IfEmpty: EmptyPasses,
@@ -106,6 +106,11 @@ func checkLaneAlerts(e *Evidence, alerts []*evidence.Alert, r *Report) {
 	// A lane that is stopped for its sender reports the first failure of a test attempt.
 	stopped := slices.ContainsFunc(alerts, func(a *evidence.Alert) bool { return alertKind(a) == alertRejected })
 	for _, a := range alerts {
+		// A provider may reject the sender after it has accepted an email.
+		pausedBefore := func(f *evidence.Fault) bool { return f.Pause.ProbeGap > 0 && f.Start <= e.clock.monotonic(a.At) }
+		if alertKind(a) == alertRejected && e.faults.ofServer(serverMail, pausedBefore) != nil {
+			continue
+		}
 		needed := outageAfter
 		if stopped || alertKind(a) == alertFailover {
 			needed = 1

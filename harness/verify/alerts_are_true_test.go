@@ -48,6 +48,22 @@ func TestAnAlertOfALaneNeedsEarlierFailures(t *testing.T) {
 	}
 }
 
+func TestAReportAboutTheAccountIsACauseForOneAlert(t *testing.T) {
+	t.Parallel()
+	for kind, want := range map[string]verify.Verdict{"sender-rejected": verify.Pass, "provider-failover": verify.Fail} {
+		w := newWorld("at-least-once", "plain")
+		w.meta.Invariants = []string{"alerts-are-true"}
+		w.mail("b1").delivered()
+		f := w.pass(time.Second).breaks(evidence.Rejects, evidence.MailServer, time.Second)
+		f.Pause = evidence.Pause{From: f.Start, To: f.End, ProbeGap: time.Second}
+		raised := w.wall()
+		w.rest()
+		w.final.Alerts = append(w.final.Alerts, evidence.Alert{Kind: kind, Key: "ticket", At: raised})
+		res := w.evaluate()
+		require.Equal(t, want, verdictOf(res, "alerts-are-true"), "%s: %s", kind, explain(res))
+	}
+}
+
 func TestAnAlertOfAnOutageNeedsThreeFailedEmailsAndAMinute(t *testing.T) {
 	t.Parallel()
 	const worker = "notifyd-1.w1"

@@ -29,7 +29,7 @@ const (
 
 var backupTakesOver = Check{
 	Name:      "backup-takes-over",
-	Statement: "An email goes to the backup at once after the primary has deferred it, and after 5 s in which the primary has accepted nothing. At a busy primary it waits for BACKUP_AFTER, or 5 s if it is urgent. An attempt at a silent primary ends after 10 s. Each limit gets 2 s more, and 20 ms for each email that the backup took meanwhile.",
+	Statement: "An email goes to the backup at once after the primary has deferred it, and after 5 s in which the primary has accepted nothing. At a busy primary it waits for BACKUP_AFTER, or 5 s if it is urgent. An attempt at a silent primary ends after 10 s. Each limit gets 2 s more, and 20 ms for each email that the backup took meanwhile. None holds in a fault of the backup, or for 35 s after it.",
 	needs:     needsWAL,
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
@@ -42,7 +42,8 @@ var backupTakesOver = Check{
 				continue
 			}
 			due := m.Transitions[0].At
-			if e.delays.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
+			mayAvoidBackup := e.faults.ofServer(evidence.BackupProvider, overlaps(due-maxAvoidance, taken.From)) != nil
+			if mayAvoidBackup || e.delays.brokenBetween(m, due, taken.From, serverDatabase, serverBroker) {
 				continue
 			}
 			r.Looked(1)

@@ -62,7 +62,7 @@ func Checks() []Check {
 		retryDiscipline, onTime, throttleIsHonoured, singleFlight, dotWithinLease, terminalIsFinal, legalTransitions, cancelWasAsked, cancelIsHonoured, stopIsHonoured, expiryIsHonoured, oneRowPerKey,
 		cancelIsPrompt, cancelBeatsSchedule, transactionsAreKept, commitIsPrompt,
 		delayIsHonoured, unsubscribeIsHonoured, urgentGoesFirst, channelsAreIndependent, untouchedOnTime,
-		backupTakesOver, backupHasAReason, delayIsBounded, statedRateIsKept,
+		backupTakesOver, backupHasAReason, delayIsBounded, statedRateIsKept, statedQuotaIsKept, pauseIsKept,
 		keyDiscipline, contentAndRecipient, providerIDIsOwn,
 		outboxAtomicity, relayComplete, repeatsExplained, queueConservation, quorumQueues, sweeperExplained, messagesHaveAReason,
 		reportedStatusIsTrue, answersAreKept, mistakesAreRefused, commandsAreTrue, lookupsWait, noCrash, logsNameNobody, countersAreTrue, alertsAreTrue,

@@ -3,6 +3,7 @@ package verify
 import (
 	"cmp"
 	"strconv"
+	"strings"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -119,4 +120,20 @@ func (config *systemConfig) variable(name string) string {
 		}
 	}
 	return ""
+}
+
+// constant returns a duration that the harness has lowered in the build with crash points, or else the shipped one.
+func (config *systemConfig) constant(name string, shipped time.Duration) time.Duration {
+	for _, s := range config.variables {
+		if s.Name != "FAILPOINTS" {
+			continue
+		}
+		for entry := range strings.SplitSeq(s.Value, ";") {
+			if value, ok := strings.CutPrefix(entry, name+"=set:"); ok {
+				lowered, _ := time.ParseDuration(value) // the services would not have started with a malformed one
+				return lowered
+			}
+		}
+	}
+	return shipped
 }

@@ -1,24 +1,23 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
+
+	"mailproof/harness/evidence"
 )
 
 // delayIsBounded covers what on-time excuses: the time of a fault of the mail server.
 var delayIsBounded = Check{
 	Name:      "delay-is-bounded",
-	Statement: "Scarce connections, a silent domain and an instance that cannot send delay other emails only for the time that the fault states. From the fault on, at most two emails that are no marketing reach the mail server later than that after their row was stored.",
+	Statement: "A fault of the mail server that states a limit, such as scarce connections or a silent domain, delays emails for no longer, unless it lets none to their domain pass. From the fault on, at most two emails that are no marketing reach the mail server later than that after their row was stored.",
 	needs:     needsWAL,
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		hitDomains := map[string]bool{}
-		for i := range e.Attempts {
-			if a := &e.Attempts[i]; a.Fault != "" && a.Recipient != "" {
-				hitDomains[domain(a.Recipient)] = true
-			}
-		}
+		hitDomains := blockedDomains(e.faults, e.Attempts)
 		var late []wait
 		var bound string
 		for _, m := range e.Mails.All {
@@ -43,6 +42,29 @@ var delayIsBounded = Check{
 				len(late), w.lasted.Round(time.Millisecond), bound)
 		}
 	},
+}
+
+// blockedDomains returns those to which a fault has let no email pass since it first hit one. Its last second does not
+// count, because its record ends after its rules.
+func blockedDomains(faults faultLog, attempts []evidence.Attempt) map[string]bool {
+	blocked := map[string]bool{}
+	for i := range faults {
+		f := &faults[i]
+		firstHit := map[string]int64{}
+		for j := range attempts {
+			if a := &attempts[j]; madeToFail(a) && a.Recipient != "" && overlaps(a.From, a.From)(f) {
+				name := domain(a.Recipient)
+				firstHit[name] = min(cmp.Or(firstHit[name], a.From), a.From)
+			}
+		}
+		for name, since := range firstHit {
+			passed := slices.ContainsFunc(attempts, func(a evidence.Attempt) bool {
+				return accepted(&a) && domain(a.Recipient) == name && a.From > since && a.From < f.End-int64(time.Second)
+			})
+			blocked[name] = blocked[name] || !passed
+		}
+	}
+	return blocked
 }
 
 // delayBound returns the longest [evidence.Harm.MaxDelay] of the mail server's faults that had begun by a time, and its fault.

@@ -86,8 +86,56 @@ func sentEvery(gap time.Duration) func(*world) {
 	}
 }
 
+func byRule(a *evidence.Attempt) { a.Fault = "rcpt:451" }
+
+// besideRefusals lets three tickets wait for 6 s in a fault that has refused an email to their domain.
+func besideRefusals(othersPass bool) func(*world) {
+	return func(w *world) {
+		refusedFirst := w.pass(time.Second).mail("b0").confirmed().claimed(worker).try(refuse("451 4.3.0 later"), byRule).spared(0)
+		waiting := []*mail{w.mail("b1").confirmed(), w.mail("b2").confirmed(), w.mail("b3").confirmed()}
+		if othersPass {
+			w.pass(time.Second).mail("b4").delivered()
+		}
+		w.pass(6*time.Second).harmed(evidence.Breaking(evidence.Rejects, evidence.MailServer).DelayingAtMost(5*time.Second), 7500*time.Millisecond)
+		for _, m := range append(waiting, refusedFirst) {
+			m.claimed(worker).try().sent()
+		}
+	}
+}
+
+func behindFaultOfBackup(w *world) {
+	w.pass(time.Second).harmed(evidence.Breaking(evidence.Stalled, evidence.BackupProvider), time.Second)
+	waitsFor(8, false, viaBackup)(w)
+}
+
+// inPause sends an email after each gap, in a pause of 6 s in which a probe is due every 2 s.
+func inPause(gap time.Duration, server evidence.Server) func(*world) {
+	return func(w *world) {
+		const lasts = 6 * time.Second
+		for i := range int(lasts / gap) {
+			w.pass(gap).mail(simName(i)).delivered()
+		}
+		f := w.fault("a-fault", "smtp server", lasts)
+		f.Harm = evidence.Breaking(evidence.Rejects, server)
+		f.Pause = evidence.Pause{From: f.Start, To: f.End, ProbeGap: 2 * time.Second}
+	}
+}
+
+// marketingAfter sends a marketing email so long after the tickets that use up the quota of a day of 4 s.
+func marketingAfter(tickets int, pause time.Duration) func(*world) {
+	return func(w *world) {
+		w.set("PROVIDER_DAILY_QUOTA", "5")
+		w.final.Settings = append(w.final.Settings, evidence.Setting{Name: "FAILPOINTS", Value: "kafka.batch=set:5;budget.day=set:4s"})
+		for i := range tickets {
+			w.mail(simName(i)).delivered()
+		}
+		w.pass(pause).campaign("spring", evidence.OpOK, "r1")[0].arrives().claimed(worker).try().sent()
+	}
+}
+
 func limitStories() []limitStory {
 	const takesOver, reason, bounded, stated = "backup-takes-over", "backup-has-a-reason", "delay-is-bounded", "stated-rate-is-kept"
+	const paused, quota = "pause-is-kept", "stated-quota-is-kept"
 	return []limitStory{
 		{takesOver, "leaves a stalled primary in time", "", waitsFor(6, false, viaBackup)},
 		{takesOver, "stays at a stalled primary", "accepted nothing for 5s", waitsFor(8, false, viaBackup)},
@@ -107,6 +155,16 @@ func limitStories() []limitStory {
 		{bounded, "waits within the bound", "", behindFault(5*time.Second, 4)},
 		{bounded, "waits beyond the bound", "may delay it by 5s", behindFault(5*time.Second, 6)},
 		{bounded, "waits behind a fault without a bound", "", behindFault(0, 6)},
+		{bounded, "waits for a domain that is blocked", "", besideRefusals(false)},
+		{bounded, "waits for a domain that takes other emails", "may delay it by 5s", besideRefusals(true)},
+		{takesOver, "stays while the backup fails too", "", behindFaultOfBackup},
+		{paused, "only probes", "", inPause(2*time.Second, evidence.MailServer)},
+		{paused, "goes on sending", "at most 4 probes were due", inPause(500*time.Millisecond, evidence.MailServer)},
+		{paused, "probes too late", "no probe came for 4s", inPause(5*time.Second, evidence.MailServer)},
+		{paused, "sends only to another provider", "no probe came for 4s", inPause(500*time.Millisecond, evidence.BackupProvider)},
+		{quota, "marketing stays below it", "", marketingAfter(4, time.Second)},
+		{quota, "marketing exceeds it", "after 5 emails within 4s", marketingAfter(5, time.Second)},
+		{quota, "marketing waits for the next day", "", marketingAfter(5, 5*time.Second)},
 		{stated, "keeps to the rate", "", sentEvery(100 * time.Millisecond)},
 		{stated, "exceeds the rate", "ahead of the stated 10", sentEvery(40 * time.Millisecond)},
 	}

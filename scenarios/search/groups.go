@@ -65,6 +65,11 @@ var groups = []group{
 	{faults.GroupBusy, "at-least-once", 0},
 	{faults.GroupScarce, "at-most-once", smallFlood},
 	{faults.GroupBlocked, "at-least-once", 0},
+	{faults.GroupCutOff, "at-most-once", 0},
+	{faults.GroupBackupFails, "at-least-once", 0},
+	{faults.GroupPartialOutage, "at-most-once", 0},
+	{faults.GroupPauses, "idempotent-http", 0},
+	{faults.GroupBudget, "at-most-once", smallFlood},
 	sharedServers,
 }
 
@@ -125,13 +130,18 @@ const queueStopped = "rabbitmq-queue-stopped"
 // keeps a fault from repairing what an earlier one has left: a new leader of a queue, for example, delivers its
 // unacked messages again.
 var firstTurns = map[faults.Group][]string{
-	faults.GroupInTurn:   {"rabbitmq-connections-silent", "rabbitmq-confirms-nothing", "rabbitmq-stalled"}, // after a stall, the system has left every broken connection
-	faults.GroupSilence:  {"mail-database-stalled", "kafka-unreachable"},
-	faults.GroupFailover: {faults.PrimaryStalls}, // a breaker that has tripped would hide the stall
-	faults.GroupBusy:     {faults.PrimaryBusy, "rejected-451"},
-	faults.GroupScarce:   {faults.ConnectionsScarce},
-	faults.GroupBlocked:  {faults.InstanceRefused},
-	faults.Alone:         {"one-domain-stalls", "rabbitmq-leader-killed"},
+	faults.GroupInTurn:        {"rabbitmq-connections-silent", "rabbitmq-confirms-nothing", "rabbitmq-stalled"}, // after a stall, the system has left every broken connection
+	faults.GroupSilence:       {"mail-database-stalled", "kafka-unreachable"},
+	faults.GroupFailover:      {faults.PrimaryStalls, "provider-fails", "mail-database-stalled"}, // a breaker that has tripped would hide the stall
+	faults.GroupBusy:          {faults.PrimaryBusy, "rejected-451"},
+	faults.GroupScarce:        {faults.ConnectionsScarce},
+	faults.GroupBlocked:       {faults.InstanceRefused},
+	faults.GroupCutOff:        {faults.InstanceCutOff},
+	faults.GroupBackupFails:   {faults.BackupRejectsLogin}, // later, emails would go to the backup too
+	faults.GroupPartialOutage: {faults.RecipientThrottled}, // it needs the primary in use
+	faults.GroupPauses:        {faults.AccountFailsLate},
+	faults.GroupBudget:        {faults.QuotaRenews},
+	faults.Alone:              {"one-domain-stalls", "rabbitmq-leader-killed"},
 }
 
 // names returns the faults of the group that the schedule can have.
@@ -289,7 +299,7 @@ func inTurn(s runner.Schedule, name string) runner.Scheduled {
 	switch k := kind(name); {
 	case name == faults.ConnectionsScarce || name == faults.QuotaReached: // they count from the first email
 		f.After = 0
-	case name == faults.PrimaryStalls: // its witness is a pooled connection
+	case name == faults.PrimaryStalls || name == faults.InstanceCutOff: // they need pooled connections
 		f.When = "SENT"
 	case name == "rejected-451": // too few in a row to trip a breaker
 		f.Lasts = runner.Duration(2500 * time.Millisecond)

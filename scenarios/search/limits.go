@@ -41,7 +41,9 @@ func drawForLimits(r *rand.Rand, s *runner.Schedule) {
 			}
 		case faults.QuotaReached:
 			s.Marketing = 0
-		case faults.InstanceRefused:
+		case faults.QuotaRenews:
+			s.Marketing = smallFlood
+		case faults.InstanceRefused, faults.InstanceDenied, faults.InstanceCutOff:
 			s.OneSender = false
 		}
 	}

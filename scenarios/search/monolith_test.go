@@ -55,7 +55,7 @@ func TestMonolithdTakesNoFaultFromThePipelineAndTheReportNamesEachTarget(t *test
 	for i, run := range report.Runs {
 		require.Equal(t, ran[i].Monolith, run.Target == "monolithd")
 	}
-	require.Contains(t, reports.SearchLine(&report), "32 ran on the pipeline and 4 on monolithd")
+	require.Contains(t, reports.SearchLine(&report), "37 ran on the pipeline and 4 on monolithd")
 }
 
 func TestAFailureOnMonolithdIsShrunkAndSavedForMonolithd(t *testing.T) {

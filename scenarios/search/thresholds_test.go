@@ -7,6 +7,7 @@ import (
 	"go/constant"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"maps"
 	"path"
 	"path/filepath"
@@ -24,18 +25,10 @@ import (
 
 // threshold is a set of constants of one package that decide together, and the fault that crosses them.
 type threshold struct {
-	constants string // their names. One that the groups lower is followed by "=" and its name in a schedule
+	constants string // their names. One that is lowered where it is used is followed by "=" and its name in a schedule
 	decides   string
 	fault     string // its witness is required, as of every fault
-	// uncrossed says why no group crosses it.
-	uncrossed string
 }
-
-const (
-	needsFailedTrial  = "it needs an instance that gets no connection although others close theirs"
-	needsBrokenBackup = "faults hit only the primary"
-	needsLongThrottle = "it needs minutes of throttling"
-)
 
 // thresholds has every numeric constant of these packages under system/.
 var thresholds = map[string][]threshold{
@@ -55,43 +48,49 @@ var thresholds = map[string][]threshold{
 		{constants: "minServerTime minServerShare growEvery maxGrowth", decides: "a lane grows at a slow server", fault: "reply-late"},
 		{constants: "quickWithin", decides: "a saturated lane claims nothing ahead at a slow server", fault: "reply-late"},
 		{constants: "backlogAfter backlogGrowth backlogSize", decides: "a lane grows under a backlog of tickets", fault: "mail-server-down"},
-		{constants: "trialLasts firstIgnore maxIgnore peerRedialsWithin peerDialVouchesFor", decides: "a process stops closing connections for another", uncrossed: needsFailedTrial},
-		{constants: "probeKeptFor", decides: "a withdrawn lane gives its probe back", uncrossed: "it needs a sender that is rejected only at RCPT"},
-		{constants: "failedLoginWait", decides: "emails leave a primary at which only new logins fail", uncrossed: "it needs a backlog on old connections"},
-		{constants: "riskyProbeAfter throttlesToRefuse", decides: "an email turns from a failing backup to the primary", uncrossed: needsBrokenBackup},
-		{constants: "strikesToLeave strikesToBlame", decides: "one recipient is blamed for its throttles", uncrossed: "no fault throttles a single recipient"},
+		{constants: "trialLasts firstIgnore maxIgnore peerRedialsWithin peerDialVouchesFor", decides: "a process stops closing connections for another", fault: faults.InstanceCutOff},
+		{constants: "probeKeptFor", decides: "a withdrawn lane gives its probe back", fault: faults.InstanceDenied},
+		{constants: "failedLoginWait", decides: "emails leave a primary at which only new logins fail", fault: faults.PrimaryLoginsFail},
+		{constants: "riskyProbeAfter", decides: "an email turns from a silent backup to the primary", fault: faults.BothProvidersStall},
+		{constants: "strikesToLeave strikesToBlame throttlesToRefuse", decides: "one recipient is blamed for its throttles", fault: faults.RecipientThrottled},
 	},
 	"dispatch/failover": {
 		{constants: "MinBackupAfter", decides: "the shortest turn at the primary", fault: faults.PrimaryBusy},
-		{constants: "idleEvery=failover.probe-interval syncEvery", decides: "the backup is probed, and a failover is reported", fault: faults.PrimaryStalls},
-		{constants: "rejectedEvery", decides: "a backup that rejects the login is probed again", uncrossed: needsBrokenBackup},
-		{constants: "syncTimeout", decides: "the operator's choice is not read", uncrossed: "no group with a backup breaks Postgres"},
-		{constants: "incidentGap", decides: "a second failover raises a second alert", uncrossed: "it moves no email"},
+		{constants: "idleEvery syncEvery", decides: "the backup is probed, and a failover is reported", fault: faults.PrimaryStalls},
+		{constants: "rejectedEvery", decides: "a backup that rejects the login is probed again", fault: faults.BackupRejectsLogin},
+		{constants: "syncTimeout", decides: "the operator's choice is not read", fault: "mail-database-stalled"},
+		{constants: "incidentGap", decides: "a second failover raises a second alert", fault: "provider-fails"},
 	},
 	"dispatch/budget": {
 		{constants: "headroom slack batchEvery headStart maxLag replyDelay refreshEvery ticketPoll", decides: "permits are spaced under a stated rate", fault: faults.RateReached},
 		{constants: "sample fewestMeasured cellWidth briskRate minPatience maxLagAtLearnedLimit roundedThrottle peerPoll alertAfter", decides: "a rate is learned from throttles, and shared", fault: faults.ProviderRate},
 		{constants: "shortThrottle minProbeGap maxTicketProbeGap maxTicketGap slowestTickets ticketsAhead slowest", decides: "tickets probe a provider that keeps throttling", fault: faults.PrimaryThrottles},
 		{constants: "peerLife storeTimeout aloneFor", decides: "a process goes on without the shared state", fault: "mail-database-stalled"},
-		{constants: "maxProbeGap longestWindow remembered maxPatience uselessCuts uselessFor fastest", decides: "a learned rate is raised or dropped", uncrossed: needsLongThrottle},
-		{constants: "failingProbeGap accountProbeGap accountPause", decides: "an account pauses after accepted messages have failed", uncrossed: "no fault reports such failures"},
-		{constants: "day dayCell activeFor incidentGap", decides: "old counts and incidents are forgotten", uncrossed: "a run is too short"},
+		{constants: "maxProbeGap longestWindow remembered maxPatience uselessCuts uselessFor fastest incidentGap", decides: "a learned rate is raised or dropped", fault: faults.ThrottlesAtRandom},
+		{constants: "accountProbeGap accountPause", decides: "an account pauses after an accepted email has failed", fault: faults.AccountFailsLate},
+		{constants: "failingProbeGap activeFor", decides: "a sender of SMS pauses, and an idle process stops reading the state", fault: faults.SMSSenderFails},
+		{constants: "day dayCell", decides: "marketing waits for the daily quota, which renews", fault: faults.QuotaRenews},
 	},
 	"intake/backlog": {
 		{constants: "inspectAfter idleInterval busyInterval maxReadings=gate.readings progressTimeout=gate.stall-timeout", decides: "scheduled emails wait for a group that commits nothing", fault: queueStopped},
 		{constants: "outageAfter responseTimeout keptTimeout askAgainAfter", decides: "a silent Kafka counts as an outage", fault: "kafka-unreachable"},
 		{constants: "pollInterval pingInterval", decides: "a process that starts waits for the unread events", fault: "mail-service-down"},
-		{constants: "totalTimeout", decides: "that wait ends in any case", uncrossed: "a guarantee rests on it, so no schedule lowers it"},
+		{constants: "totalTimeout", decides: "that wait ends in any case", fault: faults.BacklogOutlastsStart},
 	},
 }
 
 // notThresholds are the other numeric constants.
-var notThresholds = []string{"Never", "Urgent", "maxLabel", "maxName", "keptPrefix"}
+var notThresholds = []string{"Never", "Urgent", "maxLabel", "maxName", "keptPrefix", "urgentLead"}
 
 // number is the value of a constant.
 type number struct {
 	constant.Value
 	isDuration bool
+	loweredAs  string // if its declaration is a call of failpoint.Value
+}
+
+func duration(d time.Duration) number {
+	return number{Value: constant.MakeInt64(int64(d)), isDuration: true}
 }
 
 func (n number) duration() time.Duration {
@@ -106,12 +105,15 @@ func (n number) String() string {
 	return n.Value.String()
 }
 
-// numbersOf reads the numeric constants of a package from its source, because the harness imports nothing of the system.
-func numbersOf(t *testing.T, folder string) map[string]number {
+// declarations are the package-level constants and variables of a package, by name.
+type declarations map[string]ast.Expr
+
+// declarationsOf reads them from the source, because the harness imports nothing of the system.
+func declarationsOf(t *testing.T, folder string) declarations {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("../../system", folder, "*.go"))
 	require.NoError(t, err)
-	declared := map[string]ast.Expr{}
+	declared := declarations{}
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
@@ -119,14 +121,19 @@ func numbersOf(t *testing.T, folder string) map[string]number {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		require.NoError(t, err)
 		for _, decl := range file.Decls {
-			if block, ok := decl.(*ast.GenDecl); ok && block.Tok == token.CONST {
-				addConstants(declared, block)
+			if block, ok := decl.(*ast.GenDecl); ok && (block.Tok == token.CONST || block.Tok == token.VAR) {
+				declared.add(block)
 			}
 		}
 	}
+	return declared
+}
+
+// numbers returns the numeric ones, in a run that lowers these constants.
+func (declared declarations) numbers(lowered map[string]string) map[string]number {
 	numbers := map[string]number{}
 	for name, expr := range declared {
-		n := evaluate(expr, declared)
+		n := declared.evaluate(expr, lowered)
 		if n.Kind() != constant.Unknown && n.Kind() != constant.String && !slices.Contains(notThresholds, name) {
 			numbers[name] = n
 		}
@@ -134,7 +141,7 @@ func numbersOf(t *testing.T, folder string) map[string]number {
 	return numbers
 }
 
-func addConstants(declared map[string]ast.Expr, block *ast.GenDecl) {
+func (declared declarations) add(block *ast.GenDecl) {
 	for _, spec := range block.Specs {
 		values := spec.(*ast.ValueSpec)
 		for i, expr := range values.Values {
@@ -143,20 +150,31 @@ func addConstants(declared map[string]ast.Expr, block *ast.GenDecl) {
 	}
 }
 
-func evaluate(expr ast.Expr, declared map[string]ast.Expr) number {
+func (declared declarations) evaluate(expr ast.Expr, lowered map[string]string) number {
 	units := map[string]time.Duration{"Millisecond": time.Millisecond, "Second": time.Second, "Minute": time.Minute, "Hour": time.Hour}
 	switch e := expr.(type) {
 	case *ast.BasicLit:
 		return number{Value: constant.MakeFromLiteral(e.Value, e.Kind, 0)}
 	case *ast.Ident:
-		return evaluate(declared[e.Name], declared)
+		return declared.evaluate(declared[e.Name], lowered)
 	case *ast.SelectorExpr:
 		if unit, ok := units[e.Sel.Name]; ok {
-			return number{constant.MakeInt64(int64(unit)), true}
+			return duration(unit)
 		}
 	case *ast.BinaryExpr:
-		x, y := evaluate(e.X, declared), evaluate(e.Y, declared)
-		return number{constant.BinaryOp(x.Value, e.Op, y.Value), x.isDuration || y.isDuration}
+		x, y := declared.evaluate(e.X, lowered), declared.evaluate(e.Y, lowered)
+		return number{Value: constant.BinaryOp(x.Value, e.Op, y.Value), isDuration: x.isDuration || y.isDuration}
+	case *ast.CallExpr:
+		if types.ExprString(e.Fun) != "failpoint.Value" {
+			break
+		}
+		name := strings.Trim(types.ExprString(e.Args[0]), `"`)
+		n := declared.evaluate(e.Args[1], lowered)
+		if d, err := time.ParseDuration(lowered[name]); err == nil {
+			n = duration(d)
+		}
+		n.loweredAs = name
+		return n
 	}
 	return number{Value: constant.MakeUnknown()}
 }
@@ -179,19 +197,19 @@ func TestEveryThresholdOfTheSendingSideIsListed(t *testing.T) {
 		for _, th := range rows {
 			names, _ := th.parts()
 			listed = append(listed, names...)
-			require.NotEqual(t, th.fault == "", th.uncrossed == "", "%s needs a fault, or a reason", th.constants)
 		}
-		require.ElementsMatch(t, slices.Collect(maps.Keys(numbersOf(t, folder))), listed, folder)
+		require.ElementsMatch(t, slices.Collect(maps.Keys(declarationsOf(t, folder).numbers(nil))), listed, folder)
 	}
 }
 
 // isCrossedIn reports that the schedule has the fault, and that this outlasts each of the timers.
-func (th threshold) isCrossedIn(s runner.Schedule, numbers map[string]number) bool {
+func (th threshold) isCrossedIn(s runner.Schedule, declared declarations) bool {
 	var longest time.Duration
+	numbers := declared.numbers(kind(th.fault).Constants)
 	names, lowered := th.parts()
 	for _, name := range names {
-		if numbers[name].isDuration {
-			longest = max(longest, cmp.Or(s.Timers[lowered[name]].D(), numbers[name].duration()))
+		if n := numbers[name]; n.isDuration {
+			longest = max(longest, cmp.Or(s.Timers[cmp.Or(lowered[name], n.loweredAs)].D(), n.duration()))
 		} else if lowered[name] != "" && s.BatchSizes[lowered[name]] == 0 {
 			return false
 		}
@@ -206,10 +224,13 @@ func TestEverySeedCrossesEachThresholdInSomeGroup(t *testing.T) {
 	for seed := range uint64(5) {
 		all := groupsOf(t, seed)
 		for folder, rows := range thresholds {
-			numbers := numbersOf(t, folder)
+			declared := declarationsOf(t, folder)
 			for _, th := range rows {
-				isCrossed := slices.ContainsFunc(all, func(s runner.Schedule) bool { return th.isCrossedIn(s, numbers) })
-				require.Equal(t, th.uncrossed == "", isCrossed, "%s of %s with seed %d", th.constants, folder, seed)
+				isCrossed := slices.ContainsFunc(all, func(s runner.Schedule) bool {
+					hasFailover := s.Backup || folder != "dispatch/failover"
+					return hasFailover && th.isCrossedIn(s, declared)
+				})
+				require.True(t, isCrossed, "%s of %s with seed %d", th.constants, folder, seed)
 			}
 		}
 	}
@@ -218,29 +239,25 @@ func TestEverySeedCrossesEachThresholdInSomeGroup(t *testing.T) {
 func TestDocsListTheThresholdsOfTheSendingSide(t *testing.T) {
 	t.Parallel()
 	crossed := docgen.Header("package", "what happens", "constants", "fault")
-	uncrossed := docgen.Header("package", "what happens", "constants", "why no group crosses it")
 	for _, folder := range slices.Backward(slices.Sorted(maps.Keys(thresholds))) {
-		numbers := numbersOf(t, folder)
+		numbers := declarationsOf(t, folder).numbers(nil)
 		for _, th := range thresholds[folder] {
 			var values []string
 			names, lowered := th.parts()
 			for _, name := range names {
 				value := fmt.Sprint(docgen.Code(name), " ", numbers[name])
-				if lowered[name] != "" {
-					value += ", lowered as " + docgen.Code(lowered[name])
+				as := cmp.Or(lowered[name], numbers[name].loweredAs)
+				if to := kind(th.fault).Constants[as]; to != "" {
+					value += ", lowered to " + to
+				} else if as != "" {
+					value += ", lowered as " + docgen.Code(as)
 				}
 				values = append(values, value)
 			}
-			if th.uncrossed == "" {
-				crossed += docgen.Row(path.Base(folder), th.decides, strings.Join(values, "; "), docgen.Code(th.fault))
-			} else {
-				uncrossed += docgen.Row(path.Base(folder), th.decides, strings.Join(values, "; "), th.uncrossed)
-			}
+			crossed += docgen.Row(path.Base(folder), th.decides, strings.Join(values, "; "), docgen.Code(th.fault))
 		}
 	}
-	const page = "../../docs/harness/thresholds.md"
-	docgen.Block(t, page, "crossed", crossed)
-	docgen.Block(t, page, "uncrossed", uncrossed)
+	docgen.Block(t, "../../docs/harness/thresholds.md", "crossed", crossed)
 }
 
 func TestFaultsAreAimedAtTheCustomersWithASecondCondition(t *testing.T) {

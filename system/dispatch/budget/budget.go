@@ -41,6 +41,9 @@ const (
 	Urgent Class = -1
 )
 
+// urgentLead puts an urgent request before any other ticket that still waits.
+const urgentLead = 48 * time.Hour
+
 // Limits are the limits that the operator has configured. Zero means unknown.
 type Limits struct {
 	Rate       float64 // requests per second
@@ -157,7 +160,7 @@ func (b *Budget) ask(class Class, waited time.Duration) *Permit {
 	rank := asked
 	if class == Urgent {
 		class = Ticket
-		rank -= 2 * day
+		rank -= urgentLead
 	}
 	p := &Permit{b: b, asked: asked, rank: rank, granted: make(chan struct{}), event: event{class: class, began: b.used}}
 	if !b.limited {

@@ -5,16 +5,17 @@ import (
 	"time"
 
 	"mailproof/system/dispatch/sms"
+	"mailproof/system/platform/failpoint"
 )
 
 // failingProbeGap is the time between two SMS while accepted SMS keep failing. Each such probe may be lost.
-const failingProbeGap = 15 * time.Second
+var failingProbeGap = failpoint.Value("budget.sms-probe-gap", 15*time.Second)
 
-const (
+var (
 	// After an accepted email has failed because of the account, one email is sent every accountProbeGap. That the provider
 	// accepts it proves nothing, so the pause ends when no further email has failed for accountPause.
-	accountProbeGap = 10 * time.Second
-	accountPause    = 30 * time.Second
+	accountProbeGap = failpoint.Value("budget.account-probe-gap", 10*time.Second)
+	accountPause    = failpoint.Value("budget.account-pause", 30*time.Second)
 )
 
 // failures are the messages that the provider accepted, and that then failed because of their sender.

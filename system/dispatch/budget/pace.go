@@ -5,22 +5,21 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"mailproof/system/platform/failpoint"
 )
 
 const (
 	// headroom is the share of a limit that is used. The rest absorbs the varying time between a permit and its
 	// request, and tickets that go ahead of the rate.
 	headroom = 0.92
-	// slowest and fastest bound a learned limit, in requests per second. A limit above fastest is dropped.
-	slowest, fastest = 0.1, 5000
-	// longestWindow is the longest time over which a provider counts a rate. A limit over a longer time is a quota.
-	longestWindow = time.Minute
-	remembered    = longestWindow + 10*time.Second
-	// minPatience and maxPatience bound the wait before a rate above the learned limit is tried.
-	minPatience, maxPatience = 2 * time.Second, 5 * time.Minute
+	// slowest is the lowest learned limit, in requests per second.
+	slowest = 0.1
+	// minPatience is the shortest wait before a rate above the learned limit is tried.
+	minPatience = 2 * time.Second
 	// After uselessCuts cuts of the rate in quick succession, the throttles are taken to have another cause than the
 	// rate. Tickets then ignore the rate for uselessFor, or until uselessCuts requests in a row are throttled.
-	uselessCuts, uselessFor = 7, time.Minute
+	uselessCuts = 7
 	// A period of throttling up to shortThrottle may come from a limit per second, and slow requests.
 	shortThrottle = 5 * time.Second
 	// A period of throttling below roundedThrottle had one Retry-After of a second at most.
@@ -32,6 +31,17 @@ const (
 	sample = 30
 	// Below fewestMeasured accepted requests, a rate shows only how often the sender has probed an outage.
 	fewestMeasured = 5
+)
+
+var (
+	// A learned limit above fastest, in requests per second, is dropped.
+	fastest = failpoint.Value("budget.fastest", 5000)
+	// longestWindow is the longest time over which a provider counts a rate. A limit over a longer time is a quota.
+	longestWindow = failpoint.Value("budget.longest-window", time.Minute)
+	remembered    = longestWindow + 10*time.Second
+	// maxPatience is the longest wait before a rate above the learned limit is tried.
+	maxPatience = failpoint.Value("budget.max-patience", 5*time.Minute)
+	uselessFor  = failpoint.Value("budget.useless-for", time.Minute) // see uselessCuts
 )
 
 // pace is the learned rate limit. Sending starts a little below Limit, reaches Limit after Patience, and then speeds up
@@ -130,7 +140,7 @@ func (p *pace) grow(now instant, class Class, gap time.Duration) {
 		weight := max(1, min(gap, slowestTickets).Seconds()*briskRate)
 		step = max(step, weight/float64(int(16)<<min(p.Confirmed, 4)))
 	}
-	if p.Progress += step; p.rate() > fastest {
+	if p.Progress += step; p.rate() > float64(fastest) {
 		*p = pace{}
 	}
 }

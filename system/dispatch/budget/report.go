@@ -12,18 +12,20 @@ import (
 
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/dispatch/sms"
+	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/metrics"
 	"mailproof/system/platform/retry"
 )
 
-const (
+// alertAfter is how many throttles, each within a minute of the last, raise an alert.
+const alertAfter = 3
+
+var (
 	// activeFor is how long a process goes on reading the state after its last request. It is longer than a process
 	// keeps an idle connection.
-	activeFor = 45 * time.Second
-	// alertAfter is how many throttles, each within a minute of the last, raise an alert.
-	alertAfter = 3
+	activeFor = failpoint.Value("budget.active-for", 45*time.Second)
 	// incidentGap is how long a problem must be absent before it gets another alert.
-	incidentGap = time.Hour
+	incidentGap = failpoint.Value("budget.incident-gap", time.Hour)
 )
 
 // Alerts is where the budget raises its alerts.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"mailproof/system/dispatch/sms"
+	"mailproof/system/platform/failpoint"
 	"mailproof/system/provider"
 )
 
@@ -32,14 +33,20 @@ const (
 	// maxTicketProbeGap is the longest time between two tickets while the provider throttles. It is shorter than the
 	// time between two probes of a paused domain, because those probes could otherwise take every permit.
 	maxTicketProbeGap = time.Second
-	// minProbeGap and maxProbeGap bound the time between two requests while the provider throttles.
-	minProbeGap, maxProbeGap = 100 * time.Millisecond, 30 * time.Second
+	// minProbeGap is the shortest time between two requests while the provider throttles.
+	minProbeGap = 100 * time.Millisecond
 	// peerLife is how long the entry of a process counts after it was written.
 	peerLife = 3 * time.Second
 	// peerPoll is how often a request that waits for another process checks the state again.
 	peerPoll = 25 * time.Millisecond
+)
 
-	day, dayCell = 24 * time.Hour, 15 * time.Minute
+var (
+	// maxProbeGap is the longest time between two requests while the provider throttles.
+	maxProbeGap = failpoint.Value("budget.max-probe-gap", 30*time.Second)
+	// The daily quota counts the emails of the last day, in steps of dayCell.
+	day     = failpoint.Value("budget.day", 24*time.Hour)
+	dayCell = day / 96
 )
 
 // state is what the processes know about one account. It is stored as JSON, and has no clock and

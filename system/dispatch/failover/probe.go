@@ -12,7 +12,10 @@ import (
 
 // An idle backup is probed every idleEvery, and every rejectedEvery after a rejected login, because repeated
 // logins can lock an account.
-const idleEvery, rejectedEvery = 15 * time.Minute, time.Hour
+var (
+	idleEvery     = failpoint.Value("failover.probe-interval", 15*time.Minute)
+	rejectedEvery = failpoint.Value("failover.rejected-probe-interval", time.Hour)
+)
 
 // againAfter is when a probe is repeated that found the backup unavailable. Processes that start together may have
 // taken each other's connection.
@@ -44,7 +47,7 @@ func (r *Router) probe(ctx context.Context) time.Duration {
 	if _, rejected := errors.AsType[*provider.SenderRejectedError](err); rejected && f.Stage != provider.StageRcpt {
 		return rejectedEvery
 	}
-	return failpoint.Value("failover.probe-interval", idleEvery)
+	return idleEvery
 }
 
 // noteProbe lets a first deferral change nothing, because it may be greylisting.

@@ -7,15 +7,17 @@ import (
 
 	"mailproof/system/delivery/alerts"
 	"mailproof/system/dispatch/budget"
+	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/retry"
 )
 
 const (
 	syncEvery   = time.Second
 	syncTimeout = 5 * time.Second
-	// incidentGap is how long a problem must be absent before it raises another alert.
-	incidentGap = 10 * time.Minute
 )
+
+// incidentGap is how long a problem must be absent before it raises another alert.
+var incidentGap = failpoint.Value("failover.incident-gap", 10*time.Minute)
 
 // Load reads the operator's choice. Call it before the first email.
 func (r *Router) Load(ctx context.Context) error {

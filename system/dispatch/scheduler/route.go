@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"mailproof/system/platform/failpoint"
 )
 
 const (
@@ -14,9 +16,10 @@ const (
 	probeHeadStart = time.Second
 	// urgentWait is how long an urgent entry waits for a provider before it may use the next provider.
 	urgentWait = 5 * time.Second
-	// failedLoginWait is how long any entry waits for a provider at which new logins fail.
-	failedLoginWait = 5 * time.Second
 )
+
+// failedLoginWait is how long any entry waits for a provider at which new logins fail.
+var failedLoginWait = failpoint.Value("scheduler.failed-login-wait", 5*time.Second)
 
 // Rank is the priority of an entry. A lower rank goes first.
 type Rank int

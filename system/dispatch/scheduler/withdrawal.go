@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"mailproof/system/platform/failpoint"
 	"mailproof/system/provider"
 )
 
@@ -11,14 +12,17 @@ const (
 	// unreachableAfter is how long an upstream's dials must keep failing before it counts as unreachable. At a limit of
 	// connections, this gives the other lanes and processes the time to close a connection.
 	unreachableAfter = 2 * time.Second
-	// probeKeptFor is how long a withdrawn lane keeps an email that it has taken for a probe, and cannot start.
-	probeKeptFor = 5 * time.Second
 	// peerRedialsWithin is how long a working process may have no connection, because it has closed them for this
 	// process.
 	peerRedialsWithin = 10 * time.Second
+)
+
+var (
+	// probeKeptFor is how long a withdrawn lane keeps an email that it has taken for a probe, and cannot start.
+	probeKeptFor = failpoint.Value("scheduler.probe-kept-for", 5*time.Second)
 	// peerDialVouchesFor is how long a new connection shows that a process with little traffic works. It is shorter
 	// than the alert's delay of a minute, so a connection from before a general outage raises no alert.
-	peerDialVouchesFor = 50 * time.Second
+	peerDialVouchesFor = failpoint.Value("scheduler.peer-dial-vouches-for", 50*time.Second)
 )
 
 // reach records an upstream's failures to connect or to log in, since its last success. The zero value means no

@@ -1,13 +1,19 @@
 package scheduler
 
-import "time"
+import (
+	"time"
 
-const (
-	// trialLasts is how long another process has to get a connection after this process has closed one for it. The time
-	// of a dial is added.
-	trialLasts = 3 * time.Second
-	// After a failed trial, the other processes' need is ignored for firstIgnore. That time doubles up to maxIgnore.
-	firstIgnore, maxIgnore = 30 * time.Second, 5 * time.Minute
+	"mailproof/system/platform/failpoint"
+)
+
+// trialLasts is how long another process has to get a connection after this process has closed one for it. The time
+// of a dial is added.
+const trialLasts = 3 * time.Second
+
+// After a failed trial, the other processes' need is ignored for firstIgnore. That time doubles up to maxIgnore.
+var (
+	firstIgnore = failpoint.Value("scheduler.first-ignore", 30*time.Second)
+	maxIgnore   = failpoint.Value("scheduler.max-ignore", 5*time.Minute)
 )
 
 // yieldTrial finds out whether closing connections helps the other processes. Closing helps at a limit for the whole

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"time"
 
+	"mailproof/system/platform/failpoint"
 	"mailproof/system/platform/kafka/kafkaclient"
 	"mailproof/system/platform/retry"
 )
@@ -21,10 +22,11 @@ const (
 	// progressTimeout outlasts the join of an empty group, which takes 3 s by default, and 3 s more whenever a further
 	// member has come meanwhile. A dead member or an open transaction can hold up a partition for much longer.
 	progressTimeout = 15 * time.Second
-	totalTimeout    = time.Minute
 	pollInterval    = 50 * time.Millisecond
 	pingInterval    = 500 * time.Millisecond
 )
+
+var totalTimeout = failpoint.Value("backlog.total-timeout", time.Minute)
 
 var (
 	errNoResponse = fmt.Errorf("no offsets from Kafka for %s", responseTimeout)

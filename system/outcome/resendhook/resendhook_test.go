@@ -235,7 +235,7 @@ func TestWhatBecameOfATakenMailIsReported(t *testing.T) {
 			resendapi.On(resendapi.StageLifecycle, resendapi.Bounce), true,
 			"Permanent, General, The recipient's mail server did not take the mail., smtp; 550 5.1.1 no such mailbox",
 		},
-		"failed": {resendapi.On(resendapi.StageLifecycle, resendapi.Fail), true, "failed_by_script"},
+		"failed": {resendapi.On(resendapi.StageLifecycle, resendapi.Fail).Error("invalid_recipient"), true, "invalid_recipient"},
 		"suppressed": {
 			resendapi.On(resendapi.StageLifecycle, resendapi.Suppress), true,
 			"OnAccountSuppressionList, The recipient is on the account's suppression list.",
