@@ -103,8 +103,12 @@ func emailsBeforeLastEnvelopes(attempts []evidence.Attempt) map[*evidence.Attemp
 
 // isAbandoned needs a claim that was committed before the holder's reply, and a cause for which its sender did not go on.
 func isAbandoned(e *Evidence, m *Mail, a, holder *evidence.Attempt) bool {
-	return slices.ContainsFunc(m.claims(), func(c claim) bool {
-		if c.At > holder.To+sameInstant || c.end < holder.From {
+	claims := m.claims()
+	// A recalled email can be claimed again at once, and get the holder's connection. The envelope is then all that this claim has sent.
+	own := ownClaim(claims, a)
+	isOwnEnvelope := own != nil && len(own.attempts) == 1 && own.At <= a.From+sameInstant && a.To <= own.end+sameInstant
+	return slices.ContainsFunc(claims, func(c claim) bool {
+		if c.At > holder.To+sameInstant || c.end < holder.From || (isOwnEnvelope && c.At < own.At) {
 			return false
 		}
 		if killed, _ := e.processes.crash(a, holder.From, a.From); killed != "" {

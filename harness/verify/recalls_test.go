@@ -77,6 +77,19 @@ func TestNobodyHasReadTheReplyToAnAbandonedEnvelope(t *testing.T) {
 	}
 }
 
+func TestTheOnlyEnvelopeOfALaterClaimIsNotAbandoned(t *testing.T) {
+	t.Parallel()
+	w := newWorld("at-least-once", "plain")
+	slow := w.mail("slow").confirmed().claimed(worker)
+	follower := w.mail("follower").confirmed().claimed(worker)
+	slow.try(lateReply)
+	holder := w.pass(time.Second).mail("holder").delivered()
+	follower.spared(time.Microsecond).after(time.Millisecond).claimed(worker).try(refuse("550 5.1.1 no such user"), behind(holder)).dead()
+	slow.after(time.Second).sent()
+	res := w.rest().evaluate()
+	require.Empty(t, foundBy(res), explain(res))
+}
+
 func TestARejectionBehindAQuickEmailIsNoAbandonedEnvelope(t *testing.T) {
 	t.Parallel()
 	w := newWorld("at-least-once", "plain")
