@@ -70,8 +70,8 @@ type Site struct {
 type Users interface {
 	// Book lets n more customers of a domain book.
 	Book(ctx context.Context, id string, n int, domain string)
-	// BookAs lets one more customer book with this address.
-	BookAs(ctx context.Context, id, address string)
+	// BookAs lets one more customer book with this address, and returns that confirmation.
+	BookAs(ctx context.Context, id, address string) evidence.Op
 	// BookByPhone lets n more customers book, who get an SMS and no email.
 	BookByPhone(ctx context.Context, id string, n int)
 	// ReplayDead lets two operators replay the DEAD emails at the same time.

@@ -48,7 +48,7 @@ var (
 	// shortLearning lies below what a fullThrottle teaches, and below the rate that a sender tries in the break after it.
 	shortLearning = map[string]string{
 		"budget.max-probe-gap": "1s", "budget.longest-window": "3s", "budget.max-patience": "3s", "budget.useless-for": "2s",
-		"budget.fastest": "40", "budget.incident-gap": "2s",
+		"budget.fastest": "18", "budget.incident-gap": "2s",
 	}
 )
 
@@ -73,20 +73,13 @@ func accountFailsLate(s Site, p Params) Outage {
 		if err := rules.Inject(ctx); err != nil {
 			return Witness{}, err
 		}
-		s.Users.BookAs(ctx, p.ID, address)
-		var failed ledger.Attempt
-		within(ctx, p.Wait, func() bool {
-			attempts := s.Mail.Ledger()
-			if i := slices.IndexFunc(attempts, func(a ledger.Attempt) bool { return slices.Contains(a.Rules, p.ID) }); i >= 0 {
-				failed = attempts[i]
-			}
-			return s.Webhooks.hasAccepted("email.failed", failed.Key)
-		})
-		if failed.Key == "" {
-			return Witness{}, ctx.Err()
+		booked := s.Users.BookAs(ctx, p.ID, address)
+		reported := func() bool { return s.Webhooks.hasAccepted("email.failed", booked.Key) }
+		within(ctx, p.Wait, reported)
+		isReported := reported()
+		if booked.Key != "" {
+			s.Record(requestForCopy(booked, isReported))
 		}
-		isReported := s.Webhooks.hasAccepted("email.failed", failed.Key)
-		s.Record(requestForCopy(failed, isReported))
 		if !isReported {
 			return Witness{}, ctx.Err()
 		}
@@ -97,11 +90,10 @@ func accountFailsLate(s Site, p Params) Outage {
 }
 
 // requestForCopy is the operation by which the checks expect a failed email once more.
-func requestForCopy(failed ledger.Attempt, isReported bool) evidence.Record {
-	booking, _ := strings.CutPrefix(failed.Key, "ticket:")
+func requestForCopy(booked evidence.Op, isReported bool) evidence.Record {
 	op := evidence.Op{
-		Name: evidence.OpNotify, Key: failed.Key + ":resend:1", Booking: booking, Recipient: failed.Recipient,
-		Terms: evidence.Terms{Way: evidence.ByCommand}, Intended: failed.From, Call: failed.From, Return: evidence.Now(), Outcome: evidence.OpUnknown,
+		Name: evidence.OpNotify, Key: booked.Key + ":resend:1", Recipient: booked.Recipient, Email: booked.Email,
+		Terms: evidence.Terms{Way: evidence.ByCommand}, Intended: booked.Return, Call: booked.Return, Return: evidence.Now(), Outcome: evidence.OpUnknown,
 	}
 	if isReported {
 		op.Outcome = evidence.OpOK

@@ -27,9 +27,16 @@ func (u users) Book(ctx context.Context, id string, n int, domain string) {
 	NewClients(u.Target, evidence.Now, u.Record).Drive(ctx, evidence.Now(), more, nil)
 }
 
-func (u users) BookAs(ctx context.Context, id, address string) {
+func (u users) BookAs(ctx context.Context, id, address string) (confirmation evidence.Op) {
 	one := []Booking{{ID: DrawUUID(u.Rand(id)), Recipient: address}}
-	NewClients(u.Target, evidence.Now, u.Record).Drive(ctx, evidence.Now(), one, nil)
+	record := func(r evidence.Record) {
+		u.Record(r) // it adds what the email must be
+		if r.Op != nil && r.Op.Name == "confirm" {
+			confirmation = *r.Op
+		}
+	}
+	NewClients(u.Target, evidence.Now, record).Drive(ctx, evidence.Now(), one, nil)
+	return confirmation
 }
 
 func (u users) BookByPhone(ctx context.Context, id string, n int) {
