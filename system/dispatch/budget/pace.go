@@ -140,7 +140,8 @@ func (p *pace) grow(now instant, class Class, gap time.Duration) {
 		weight := max(1, min(gap, slowestTickets).Seconds()*briskRate)
 		step = max(step, weight/float64(int(16)<<min(p.Confirmed, 4)))
 	}
-	if p.Progress += step; p.rate() > float64(fastest) {
+	p.Progress += step
+	if p.rate() > float64(fastest) {
 		*p = pace{}
 	}
 }
