@@ -6,7 +6,7 @@ processes:
   relay: {run: python3 app.py relay, single: yes}
   worker: {run: python3 app.py work, single: yes}
 order: curl --fail --silent --data "$EMAIL" http://127.0.0.1:$PORT/orders
-orders: 4 # the worker takes over a second for each, and all must fit into within
+orders: 8
 quiet: 2s
-within: 10s
+within: 20s # the worker takes over a second for each order
 expect: psql -Atc "select email from orders"
