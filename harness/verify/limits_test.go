@@ -121,6 +121,13 @@ func inPause(gap time.Duration, server evidence.Server) func(*world) {
 	}
 }
 
+func afterOutageOf(server evidence.Server, tell func(*world)) func(*world) {
+	return func(w *world) {
+		w.pass(time.Second).harmed(evidence.Breaking(evidence.Down, server), time.Second)
+		tell(w)
+	}
+}
+
 // marketingAfter sends a marketing email so long after the tickets that use up the quota of a day of 4 s.
 func marketingAfter(tickets int, pause time.Duration) func(*world) {
 	return func(w *world) {
@@ -162,6 +169,10 @@ func limitStories() []limitStory {
 		{paused, "goes on sending", "at most 4 probes were due", inPause(500*time.Millisecond, evidence.MailServer)},
 		{paused, "probes too late", "no probe came for 4s", inPause(5*time.Second, evidence.MailServer)},
 		{paused, "sends only to another provider", "no probe came for 4s", inPause(500*time.Millisecond, evidence.BackupProvider)},
+		{paused, "its provider was down too", "", afterOutageOf(evidence.MailServer, inPause(5*time.Second, evidence.MailServer))},
+		{paused, "its backup has to take over", "", afterOutageOf(evidence.MailServer, inPause(5*time.Second, evidence.BackupProvider))},
+		{paused, "its messages wait in Kafka", "", afterOutageOf(evidence.Kafka, inPause(5*time.Second, evidence.MailServer))},
+		{paused, "another channel was down", "no probe came", afterOutageOf(evidence.SMSProvider, inPause(5*time.Second, evidence.MailServer))},
 		{quota, "marketing stays below it", "", marketingAfter(4, time.Second)},
 		{quota, "marketing exceeds it", "after 5 emails within 4s", marketingAfter(5, time.Second)},
 		{quota, "marketing waits for the next day", "", marketingAfter(5, 5*time.Second)},

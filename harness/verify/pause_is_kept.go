@@ -9,15 +9,14 @@ import (
 
 var pauseIsKept = Check{
 	Name:      "pause-is-kept",
-	Statement: "After a provider has given messages up because of the account, or a backup has rejected the login, each sender only probes it at the stated interval. A probe comes at most 2 s late.",
+	Statement: "After a provider has given messages up because of the account, or a backup has rejected the login, each sender only probes it at the stated interval. A probe comes at most 2 s late. Neither is checked beside a fault of a process, of the infrastructure or of that provider.",
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
 		for i := range e.faults {
 			f := &e.faults[i]
 			pause := f.Pause
-			// A process that starts, or lacks the database, may not know of the pause.
-			if pause.ProbeGap == 0 || e.delays.workerAffected(f.Start, pause.To) {
+			if pause.ProbeGap == 0 || isPauseDisturbed(e.faults, e.delays, f) {
 				continue
 			}
 			r.Looked(1)
@@ -32,6 +31,16 @@ var pauseIsKept = Check{
 			}
 		}
 	},
+}
+
+// isPauseDisturbed reports another fault that can hide the pause from a sender, keep the probes from it, or send emails to
+// a paused backup.
+func isPauseDisturbed(faults faultLog, delays *delayCauses, f *evidence.Fault) bool {
+	breaksProvider := func(other *evidence.Fault) bool {
+		isRelevant := slices.ContainsFunc(f.Servers, other.Breaks) || (f.Breaks(evidence.BackupProvider) && other.Breaks(serverMail))
+		return other != f && isRelevant && overlaps(f.Start-maxAvoidance, f.Pause.To)(other)
+	}
+	return faults.installed(breaksProvider) != nil || delays.brokenBetween(&Mail{}, f.Start, f.Pause.To, serverDatabase, serverBroker, serverTopic)
 }
 
 // attemptsInPause returns when the attempts at the fault's server began, in order.
