@@ -13,7 +13,7 @@ import (
 	"mailproof/internal/sleep"
 )
 
-// The faults of this file leave a sender without one provider that plainly works.
+// The faults of this file break the backup provider, or break the primary only in part.
 
 const (
 	// throttlesToBlame is how often the primary must throttle an email before the sender takes the email for the cause,
@@ -98,7 +98,8 @@ func recipientThrottled(s Site, p Params) Outage {
 	return o
 }
 
-// bothProvidersStall leaves it to a probe that may hang to find out that the primary works again.
+// bothProvidersStall repairs the primary while attempts still hang there. Only a probe can find that out, and the sender
+// hesitates, because the probe may hang too.
 func bothProvidersStall(s Site, p Params) Outage {
 	stalled := script.On(smtp.StageRcpt, script.Hang).ID(p.ID + ".rcpt").Rule()
 	lost := script.On(smtp.StageStored, script.Drop).ID(p.ID + ".reply").Rule()

@@ -45,7 +45,7 @@ var (
 	shortSMSPause     = map[string]string{"budget.sms-probe-gap": pauseProbeGap.String(), "budget.active-for": "1s"}
 	lowDay            = map[string]string{"budget.day": shortDay.String()}
 	quotaOfShortDay   = map[string]string{"NOTIFYD_PROVIDER_DAILY_QUOTA": strconv.Itoa(renewedQuota)}
-	// shortLearning lies below what a fullThrottle teaches, and below the rate that a sender tries in the break after it.
+	// shortLearning lowers the bounds of the rate controller, so that a fullThrottle and the break after it exceed them.
 	shortLearning = map[string]string{
 		"budget.max-probe-gap": "1s", "budget.longest-window": "3s", "budget.max-patience": "3s", "budget.useless-for": "2s",
 		"budget.fastest": "18", "budget.incident-gap": "2s",
@@ -149,7 +149,8 @@ func quotaRenews(s Site, p Params) Outage {
 	}}
 }
 
-// throttlesAtRandom teaches a rate that is dropped in the break, and then rates that do not help.
+// throttlesAtRandom first makes the sender learn a rate limit, which it drops in the break. It then throttles whatever
+// the rate is, so that no lower limit helps.
 func throttlesAtRandom(s Site, p Params) Outage {
 	some := rateExceeded().Chance(0.4).ID(p.ID + ".some").Rule()
 	all := rateExceeded().ID(p.ID + ".all").Rule()

@@ -24,10 +24,10 @@ const (
 )
 
 var (
-	// shortProbe is less than the send deadline, at which a dial for the probe fails. It keeps the shipped memory, because a
-	// breaker that has forgotten the rejections needs no email.
+	// shortProbe is less than the send deadline, at which a dial for the probe fails. The circuit breaker keeps its failures
+	// for the default time: once it has forgotten them, it probes with a login, and not with an email.
 	shortProbe = map[string]string{"scheduler.probe-kept-for": "1s", "scheduler.failure-memory": "2m"}
-	// Under shortTrials, two trials fail before the other sender withdraws.
+	// Under shortTrials, the working sender twice closes connections in vain before the other one withdraws.
 	shortTrials = map[string]string{"scheduler.first-ignore": "2s", "scheduler.max-ignore": "3s", "scheduler.peer-dial-vouches-for": "3s"}
 )
 

@@ -31,7 +31,7 @@ const outageAfter = 5
 var alertsAreTrue = Check{
 	Name: "alerts-are-true",
 	Statement: "No alert calls an operator without a cause. An email that is reported as UNKNOWN or EXPIRED really had that status. " +
-		"A rejected sender or a failover is reported only after a failed attempt or a report about the account, and an unavailable mail server only after five failed attempts. " +
+		"A failover is reported only after a failed attempt, and a rejected sender after that or a provider's report about the account. An unavailable mail server is reported only after five failed attempts. " +
 		"An outage is reported only after three emails have failed or are unanswered, the first for a minute.",
 	needs:   needsWAL,
 	IfEmpty: EmptyPasses,

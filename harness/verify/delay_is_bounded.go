@@ -12,7 +12,7 @@ import (
 // delayIsBounded covers what on-time excuses: the time of a fault of the mail server.
 var delayIsBounded = Check{
 	Name:      "delay-is-bounded",
-	Statement: "A fault of the mail server that states a limit, such as scarce connections or a silent domain, delays emails for no longer, unless it lets none to their domain pass. From the fault on, at most two emails that are no marketing reach the mail server later than that after their row was stored.",
+	Statement: "Some faults of the mail server, such as scarce connections or a silent domain, state a maximum delay. From such a fault on, at most two emails take longer than that from their row to the mail server. Marketing is exempt, and so is a domain that the fault blocks entirely.",
 	needs:     needsWAL,
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
