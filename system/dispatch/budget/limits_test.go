@@ -10,8 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// All times are those of a bubble, so the figures do not depend on the machine. They vary a little
-// with the order of goroutines, so the bounds are wider than the goals of 85 % and 1.5 s.
+// All times are those of a bubble, so the figures do not depend on the machine. No seed fixes the order in which
+// several processes reach the store, which makes their figures a sample. So the bounds apply to a median, and are
+// wider than the goals of 85 % and 1.5 s.
 func TestLongLimitsAreFound(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-long runs it")
@@ -66,21 +67,27 @@ func TestLongLimitsAreFound(t *testing.T) {
 			return &trial{limiter: randomly(0.1), tickets: 10, noMarketing: true, until: 5 * m}, goal{allowed: 10, throttled: 0.15, p95: 20 * s}
 		},
 	} {
-		for _, processes := range []int{1, 3} {
-			t.Run(fmt.Sprint(name, "/", processes), func(t *testing.T) {
+		for _, c := range []struct{ processes, runs int }{{1, 1}, {3, 3}} {
+			t.Run(fmt.Sprint(name, "/", c.processes), func(t *testing.T) {
 				t.Parallel()
-				synctest.Test(t, func(t *testing.T) {
-					run, want := build()
-					run.takes, run.tickets = cmp.Or(run.takes, 100*time.Millisecond), cmp.Or(run.tickets, want.allowed/3)
-					run.from, run.until = cmp.Or(run.from, 20*s), cmp.Or(run.until, 3*m)
-					run.run(t.Context(), processes)
-					used := float64(run.accepted) / (run.until - run.from).Seconds() / want.allowed
-					throttled := float64(run.throttled) / float64(run.accepted+run.throttled)
-					t.Logf("%s: used %.2f, throttled %.3f, p95 %s", t.Name(), used, throttled, run.p95().Round(time.Millisecond))
-					assert.GreaterOrEqual(t, used, cmp.Or(want.used, 0.8))
-					assert.Less(t, throttled, cmp.Or(want.throttled, 0.05))
-					assert.LessOrEqual(t, run.p95(), cmp.Or(want.p95, 2500*time.Millisecond))
-				})
+				var want goal
+				var used, throttled, p95 []float64
+				for range c.runs {
+					synctest.Test(t, func(t *testing.T) {
+						var run *trial
+						run, want = build()
+						run.takes, run.tickets = cmp.Or(run.takes, 100*time.Millisecond), cmp.Or(run.tickets, want.allowed/3)
+						run.from, run.until = cmp.Or(run.from, 20*s), cmp.Or(run.until, 3*m)
+						run.run(t.Context(), c.processes)
+						used = append(used, float64(run.accepted)/(run.until-run.from).Seconds()/want.allowed)
+						throttled = append(throttled, float64(run.throttled)/float64(run.accepted+run.throttled))
+						p95 = append(p95, run.p95().Seconds())
+					})
+				}
+				t.Logf("%s: used %.2f, throttled %.3f, p95 %.3f s", t.Name(), used, throttled, p95)
+				assert.GreaterOrEqual(t, median(used), cmp.Or(want.used, 0.8))
+				assert.Less(t, median(throttled), cmp.Or(want.throttled, 0.05))
+				assert.LessOrEqual(t, median(p95), cmp.Or(want.p95, 2500*time.Millisecond).Seconds())
 			})
 		}
 	}
