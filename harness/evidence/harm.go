@@ -13,8 +13,10 @@ type Harm struct {
 	Servers []Server `json:"servers,omitempty"`
 	Effect  Effect   `json:"effect,omitempty"`
 	Excuses []Excuse `json:"excuses,omitempty"`
-	// MaxDelay is how long a fault of the mail server may delay an email to a domain that it does not hit. 0: it has no bound.
+	// MaxDelay is how long a fault of the mail server may delay an email. 0: it has no bound.
 	MaxDelay time.Duration `json:"max_delay,omitempty"`
+	// BlockedDomain gets no email during the fault, so MaxDelay does not apply to it.
+	BlockedDomain string `json:"blocked_domain,omitempty"`
 }
 
 // Breaks reports whether the fault breaks this server.
@@ -106,6 +108,12 @@ func (h Harm) Excusing(e Excuse) Harm {
 // DelayingAtMost returns h with a [Harm.MaxDelay].
 func (h Harm) DelayingAtMost(d time.Duration) Harm {
 	h.MaxDelay = d
+	return h
+}
+
+// Blocking returns h with a [Harm.BlockedDomain].
+func (h Harm) Blocking(domain string) Harm {
+	h.BlockedDomain = domain
 	return h
 }
 

@@ -57,7 +57,8 @@ const (
 	rateBurst   = 2 * statedRate
 
 	// domainBurst is several times what a lane has prefetched under smallPrefetch.
-	domainBurst = 50
+	domainBurst  = 50
+	silentDomain = "silent.test"
 )
 
 var (
@@ -197,8 +198,7 @@ func quotaReached(s Site, p Params) Outage {
 }
 
 func domainSilent(s Site, p Params) Outage {
-	const domain = "silent.test"
-	o := ruled(script.On(smtp.StageRcpt, script.Hang).To("*@"+domain))(s, p)
-	o.Inject = beside(o.Inject, func(ctx context.Context) { s.Users.Book(ctx, p.ID, domainBurst, domain) })
+	o := ruled(script.On(smtp.StageRcpt, script.Hang).To("*@"+silentDomain))(s, p)
+	o.Inject = beside(o.Inject, func(ctx context.Context) { s.Users.Book(ctx, p.ID, domainBurst, silentDomain) })
 	return o
 }

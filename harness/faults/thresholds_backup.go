@@ -20,6 +20,8 @@ const (
 	// and throttlesToGiveUp how often the backup must do so before the sender stops waiting for it.
 	throttlesToBlame, throttlesToGiveUp = 5, 7
 
+	throttledDomain = "throttled.test"
+
 	// Attempts begin to hang at the primary for shortStall, and its replies are then lost for as long.
 	shortStall = 1500 * time.Millisecond
 	// stallBurst gives each sender enough emails for both.
@@ -83,7 +85,7 @@ func primaryLoginsFail(s Site, p Params) Outage {
 }
 
 func recipientThrottled(s Site, p Params) Outage {
-	address := p.ID + "@throttled.test"
+	address := p.ID + "@" + throttledDomain
 	rule := rateExceeded().To(address).ID(p.ID).Rule()
 	see := func() Witness {
 		atPrimary := hitBy(s.Mail, rule)

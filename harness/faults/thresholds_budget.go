@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"mailproof/fakes/ledger"
@@ -131,7 +130,7 @@ func smsSenderFails(s Site, p Params) Outage {
 	}}
 }
 
-// quotaRenews has a witness if a day had more emails than marketing may use, and marketing was accepted afterwards.
+// quotaRenews has a witness if a day had more emails than marketing may use.
 func quotaRenews(s Site, p Params) Outage {
 	return Outage{Target: "customers", Inject: func(ctx context.Context) (Witness, error) {
 		from := evidence.Now()
@@ -139,13 +138,13 @@ func quotaRenews(s Site, p Params) Outage {
 		err := For(p.Lasts - time.Duration(evidence.Now()-from))(ctx)
 		stored := storedSince(s.Mail, 0)
 		slices.SortFunc(stored, func(a, b ledger.Attempt) int { return cmp.Compare(a.DotAt, b.DotAt) })
+		beyond := 0
 		for i := marketingShare; i < len(stored); i++ {
 			if stored[i].DotAt-stored[i-marketingShare].DotAt < int64(shortDay) {
-				marketing := slices.DeleteFunc(stored[i:], func(a ledger.Attempt) bool { return !strings.HasPrefix(a.Key, "campaign:") })
-				return counted(len(marketing), fmt.Sprintf("marketing emails were accepted after a day with more than %d emails", marketingShare)), err
+				beyond++
 			}
 		}
-		return Witness{}, err
+		return counted(beyond, fmt.Sprintf("emails were accepted beyond the %d that marketing may use in a day", marketingShare)), err
 	}}
 }
 

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -12,17 +11,16 @@ import (
 // delayIsBounded covers what on-time excuses: the time of a fault of the mail server.
 var delayIsBounded = Check{
 	Name:      "delay-is-bounded",
-	Statement: "Some faults of the mail server, such as scarce connections or a silent domain, state a maximum delay. From such a fault on, at most two emails take longer than that from their row to the mail server. Marketing is exempt, and so is a domain that the fault blocks entirely.",
+	Statement: "Some faults of the mail server, such as scarce connections or a silent domain, state a maximum delay. From such a fault on, at most two emails take longer than that from their row to the mail server. Marketing is exempt, and so is the domain that the fault sets out to block.",
 	needs:     needsWAL,
 	IfEmpty:   EmptyPasses,
 	namedOnly: true,
 	Run: func(e *Evidence, r *Report) {
-		hitDomains := blockedDomains(e.faults, e.Attempts)
 		var late []wait
 		var bound string
 		for _, m := range e.Mails.All {
 			taken := m.firstTaken()
-			if !m.isDueAtOnce() || taken == nil || hitDomains[domain(taken.Recipient)] {
+			if !m.isDueAtOnce() || taken == nil || isBlocked(e.faults, taken) {
 				continue
 			}
 			due := m.Transitions[0].At
@@ -44,27 +42,11 @@ var delayIsBounded = Check{
 	},
 }
 
-// blockedDomains returns those to which a fault has let no email pass since it first hit one. Its last second does not
-// count, because its record ends after its rules.
-func blockedDomains(faults faultLog, attempts []evidence.Attempt) map[string]bool {
-	blocked := map[string]bool{}
-	for i := range faults {
-		f := &faults[i]
-		firstHit := map[string]int64{}
-		for j := range attempts {
-			if a := &attempts[j]; madeToFail(a) && a.Recipient != "" && overlaps(a.From, a.From)(f) {
-				name := domain(a.Recipient)
-				firstHit[name] = min(cmp.Or(firstHit[name], a.From), a.From)
-			}
-		}
-		for name, since := range firstHit {
-			passed := slices.ContainsFunc(attempts, func(a evidence.Attempt) bool {
-				return accepted(&a) && domain(a.Recipient) == name && a.From > since && a.From < f.End-int64(time.Second)
-			})
-			blocked[name] = blocked[name] || !passed
-		}
-	}
-	return blocked
+// isBlocked reports that a fault has blocked the domain of an attempt's recipient.
+func isBlocked(faults faultLog, a *evidence.Attempt) bool {
+	return slices.ContainsFunc(faults, func(f evidence.Fault) bool {
+		return f.BlockedDomain != "" && f.BlockedDomain == domain(a.Recipient)
+	})
 }
 
 // delayBound returns the longest [evidence.Harm.MaxDelay] of the mail server's faults that had begun by a time, and its fault.

@@ -89,14 +89,12 @@ func sentEvery(gap time.Duration) func(*world) {
 func byRule(a *evidence.Attempt) { a.Fault = "rcpt:451" }
 
 // besideRefusals lets three tickets wait for 6 s in a fault that has refused an email to their domain.
-func besideRefusals(othersPass bool) func(*world) {
+func besideRefusals(blocked string) func(*world) {
 	return func(w *world) {
 		refusedFirst := w.pass(time.Second).mail("b0").confirmed().claimed(worker).try(refuse("451 4.3.0 later"), byRule).spared(0)
 		waiting := []*mail{w.mail("b1").confirmed(), w.mail("b2").confirmed(), w.mail("b3").confirmed()}
-		if othersPass {
-			w.pass(time.Second).mail("b4").delivered()
-		}
-		w.pass(6*time.Second).harmed(evidence.Breaking(evidence.Rejects, evidence.MailServer).DelayingAtMost(5*time.Second), 7500*time.Millisecond)
+		harm := evidence.Breaking(evidence.Rejects, evidence.MailServer).DelayingAtMost(5 * time.Second).Blocking(blocked)
+		w.pass(6*time.Second).harmed(harm, 7500*time.Millisecond)
 		for _, m := range append(waiting, refusedFirst) {
 			m.claimed(worker).try().sent()
 		}
@@ -128,15 +126,16 @@ func afterOutageOf(server evidence.Server, tell func(*world)) func(*world) {
 	}
 }
 
-// marketingAfter sends a marketing email so long after the tickets that use up the quota of a day of 4 s.
+// marketingAfter lets a marketing email wait for so long after the tickets that use up the quota of a day of 4 s.
 func marketingAfter(tickets int, pause time.Duration) func(*world) {
 	return func(w *world) {
 		w.set("PROVIDER_DAILY_QUOTA", "5")
 		w.final.Settings = append(w.final.Settings, evidence.Setting{Name: "FAILPOINTS", Value: "kafka.batch=set:5;budget.day=set:4s"})
+		waiting := w.campaign("spring", evidence.OpOK, "r1")[0].arrives()
 		for i := range tickets {
 			w.mail(simName(i)).delivered()
 		}
-		w.pass(pause).campaign("spring", evidence.OpOK, "r1")[0].arrives().claimed(worker).try().sent()
+		waiting.after(pause).claimed(worker).try().sent()
 	}
 }
 
@@ -162,8 +161,9 @@ func limitStories() []limitStory {
 		{bounded, "waits within the bound", "", behindFault(5*time.Second, 4)},
 		{bounded, "waits beyond the bound", "may delay it by 5s", behindFault(5*time.Second, 6)},
 		{bounded, "waits behind a fault without a bound", "", behindFault(0, 6)},
-		{bounded, "waits for a domain that is blocked", "", besideRefusals(false)},
-		{bounded, "waits for a domain that takes other emails", "may delay it by 5s", besideRefusals(true)},
+		{bounded, "waits for a domain that is blocked", "", besideRefusals("customers.test")},
+		{bounded, "waits while another domain is blocked", "may delay it by 5s", besideRefusals("silent.test")},
+		{bounded, "sends nothing after a refusal", "may delay it by 5s", besideRefusals("")},
 		{takesOver, "stays while the backup fails too", "", behindFaultOfBackup},
 		{paused, "only probes", "", inPause(2*time.Second, evidence.MailServer)},
 		{paused, "goes on sending", "at most 4 probes were due", inPause(500*time.Millisecond, evidence.MailServer)},
@@ -176,6 +176,8 @@ func limitStories() []limitStory {
 		{quota, "marketing stays below it", "", marketingAfter(4, time.Second)},
 		{quota, "marketing exceeds it", "after 5 emails within 4s", marketingAfter(5, time.Second)},
 		{quota, "marketing waits for the next day", "", marketingAfter(5, 5*time.Second)},
+		{quota, "marketing waits beyond the next day", "did not go on within 3s", marketingAfter(5, 8*time.Second)},
+		{quota, "marketing waits for another reason", "", marketingAfter(1, 8*time.Second)},
 		{stated, "keeps to the rate", "", sentEvery(100 * time.Millisecond)},
 		{stated, "exceeds the rate", "ahead of the stated 10", sentEvery(40 * time.Millisecond)},
 	}
