@@ -168,7 +168,7 @@ func TestSchedulesAreDrawnFromTheSeedAndRunFromTheirFiles(t *testing.T) {
 			schedule := s.Schedule(v, 7)
 			require.Equal(t, schedule, s.Schedule(v, 7), s.Name)
 			require.Empty(t, schedule.Warnings(), s.Name)
-			require.Equal(t, schedule.Exclusive(), s.Exclusive, "%s: it must be exclusive if it stops a server", s.Name)
+			require.Equal(t, schedule.Faults.Exclusive(), s.Exclusive, "%s: it must be exclusive if it stops a server", s.Name)
 
 			dir := t.TempDir()
 			require.NoError(t, s.For(v, 7).SaveSchedule(dir))

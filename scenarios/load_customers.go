@@ -7,7 +7,7 @@ import (
 	"mailproof/harness/runner"
 )
 
-// everyWayIn gives the first customers of a scenario what [runner.Schedule.DrawOwnMessages] draws.
+// everyWayIn gives the first customers of a scenario what [runner.Workload.DrawOwnMessages] draws.
 func everyWayIn(s runner.Setup, customers int) runner.Setup {
 	s.System.SMS, s.System.OwnTemplates = true, true
 	s.Checks = append(s.Checks, "delay-is-honoured", "expiry-is-honoured")

@@ -39,7 +39,7 @@ func providerFailoverSetup(runner.Variant, uint64) runner.Setup {
 	}
 	s.System.Backup = true
 	s.System.Env = map[string]string{}
-	runner.Schedule{Reconcile: runner.ByLog}.AddReconciliation(&s)
+	runner.Reconcile(runner.ByLog).Apply(&s)
 	return s
 }
 

@@ -15,7 +15,7 @@ import (
 // Booking is one customer of the workload.
 type Booking struct {
 	ID        string `json:"id"`
-	Recipient string `json:"recipient"` // of its own, except with [Schedule.SharedAddresses]
+	Recipient string `json:"recipient"` // of its own, except with [Workload.SharedAddresses]
 	// At is the intended time of the confirmation, from the start of its phase.
 	At Duration `json:"at"`
 	// Sends is how often the customer sends the confirmation at once; 0 means once.

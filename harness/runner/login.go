@@ -73,9 +73,9 @@ func (s Schedule) loginProblem() error {
 	switch {
 	case s.OAuth != "" && (s.HTTP() || !slices.Contains(tokenWays, s.OAuth)):
 		return fmt.Errorf("oauth is %q, and must be one of %s, with an SMTP server", s.OAuth, strings.Join(tokenWays, ", "))
-	case s.OAuth == "" && s.Needs(faults.NeedsOAuth):
+	case s.OAuth == "" && s.Faults.Needs(faults.NeedsOAuth):
 		return errors.New(`a fault of the token needs "oauth"`)
-	case !s.Login && s.OAuth == "" && s.Needs(faults.NeedsLogin):
+	case !s.Login && s.OAuth == "" && s.Faults.Needs(faults.NeedsLogin):
 		return errors.New(`a fault of the login needs "login": true`)
 	}
 	return nil

@@ -240,7 +240,7 @@ func (x *variantRun) meta() *evidence.Meta {
 		meta.Params[evidence.ParamP95Limit] = s.p95Limit.String()
 	}
 	if s.Schedule != nil {
-		meta.Params[evidence.ParamAimedFaults] = strings.Join(s.Schedule.aimedFaults(), ",")
+		meta.Params[evidence.ParamAimedFaults] = strings.Join(s.Schedule.Faults.aimedFaults(), ",")
 	}
 	if s.MarketingWaiting > 0 {
 		meta.Params[evidence.ParamWaiting] = strconv.Itoa(s.MarketingWaiting)

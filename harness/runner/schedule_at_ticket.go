@@ -114,8 +114,8 @@ func (p releasing) Kill(ctx context.Context) error {
 	return p.Process.Kill(ctx)
 }
 
-func (s Schedule) aimedFaults() (names []string) {
-	for _, f := range s.Faults {
+func (l FaultList) aimedFaults() (names []string) {
+	for _, f := range l {
 		if f.AtTicket {
 			names = append(names, f.Name)
 		}

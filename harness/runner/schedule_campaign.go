@@ -20,6 +20,18 @@ import (
 	"mailproof/internal/sleep"
 )
 
+// Campaign is the part of a [Schedule] that says what marketing is sent beside the customers' emails.
+type Campaign struct {
+	Marketing int `json:"marketing,omitempty"` // emails of a campaign, submitted at the start
+	// BehindMarketing is for 50,000 marketing emails or more, and makes that the default. Customers and faults then begin when that
+	// many wait, and the run has the checks of marketing-flood.
+	BehindMarketing bool `json:"behind_marketing,omitempty"`
+	// WholeCampaign sends the campaign to its end, under the variant's policy and at the system's own rate. Without
+	// it, the campaign is stopped after the last customer. It makes 50,000 the default of Marketing. Customers and
+	// faults begin once the campaign is accepted.
+	WholeCampaign bool `json:"whole_campaign,omitempty"`
+}
+
 // withCampaign gives a flood without a size its 50,000 emails.
 func (s Schedule) withCampaign() Schedule {
 	wantsFlood := s.BehindMarketing || s.WholeCampaign
@@ -41,11 +53,11 @@ func (s Schedule) campaignProblem() error {
 	return nil
 }
 
-func (s Schedule) progressProblem(f Scheduled) error {
+func (c Campaign) progressProblem(f Scheduled) error {
 	switch {
 	case f.Progress < 0 || f.Progress >= 1:
 		return fmt.Errorf("progress is %g, and must be a share below 1, such as 0.5", f.Progress)
-	case f.Progress > 0 && !s.WholeCampaign:
+	case f.Progress > 0 && !c.WholeCampaign:
 		return errors.New(`progress needs "whole_campaign"`)
 	case f.Progress > 0 && f.While != "":
 		return errors.New("progress and while both say when it begins: choose one")
@@ -54,19 +66,19 @@ func (s Schedule) progressProblem(f Scheduled) error {
 }
 
 // lastsAsTheCampaign reports a fault that ends with the campaign.
-func (s Schedule) lastsAsTheCampaign(f Scheduled) bool {
-	return s.WholeCampaign && f.Lasts == 0 && !f.AtTicket && FaultNeeds(f.Name, faults.NeedsShare)
+func (c Campaign) lastsAsTheCampaign(f Scheduled) bool {
+	return c.WholeCampaign && f.Lasts == 0 && !f.AtTicket && FaultNeeds(f.Name, faults.NeedsShare)
 }
 
 // A campaign is expected to be sent at usualCampaignRate emails a second on two cores. The timeouts allow for
 // minCampaignRate.
 const usualCampaignRate, minCampaignRate = 500, 25
 
-func (s Schedule) campaignTimeout() time.Duration {
-	return DefaultFaultTimeout + time.Duration(s.Marketing)*time.Second/minCampaignRate
+func (c Campaign) campaignTimeout() time.Duration {
+	return DefaultFaultTimeout + time.Duration(c.Marketing)*time.Second/minCampaignRate
 }
 
-// withWholeCampaign changes the setup of a schedule as [Schedule.WholeCampaign] asks.
+// withWholeCampaign changes the setup of a schedule as [Campaign.WholeCampaign] asks.
 func (s Schedule) withWholeCampaign(setup *Setup) {
 	if !s.WholeCampaign {
 		return
@@ -88,13 +100,13 @@ func (s Schedule) withWholeCampaign(setup *Setup) {
 
 // slowsMarketing reports that the schedule has marketing emails, and that the harness limits their rate.
 func (s Schedule) slowsMarketing() bool {
-	hasMarketing := s.Marketing > 0 || s.has(faultExpires) || s.has(FaultUnsubscribe)
+	hasMarketing := s.Marketing > 0 || s.Faults.has(faultExpires) || s.Faults.has(FaultUnsubscribe)
 	return hasMarketing && !s.DefaultSettings && !s.WholeCampaign
 }
 
-// keepsFloodWaiting reports that [Schedule.BehindMarketing] takes effect.
-func (s Schedule) keepsFloodWaiting() bool {
-	return s.BehindMarketing && s.Marketing >= scenariocheck.FloodMails
+// keepsFloodWaiting reports that [Campaign.BehindMarketing] takes effect.
+func (c Campaign) keepsFloodWaiting() bool {
+	return c.BehindMarketing && c.Marketing >= scenariocheck.FloodMails
 }
 
 const marketingPolicy = "NOTIFYD_MARKETING_POLICY"
@@ -255,7 +267,7 @@ func (c *campaignToEnd) ended(ctx context.Context) error {
 	}
 }
 
-// behindMarketing changes the setup of a schedule as [Schedule.BehindMarketing] asks.
+// behindMarketing changes the setup of a schedule as [Campaign.BehindMarketing] asks.
 func (s Schedule) behindMarketing(setup *Setup) {
 	if !s.keepsFloodWaiting() {
 		return

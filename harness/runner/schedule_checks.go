@@ -18,7 +18,7 @@ func FailoverChecks() []string { return []string{"backup-takes-over", "backup-ha
 func (s Schedule) checks() []string {
 	all := EveryEmail()
 	shortTimersBesideCampaign := s.WholeCampaign && !s.DefaultSettings
-	if shortTimersBesideCampaign || s.slowsMarketing() || s.has(faults.PausedName) {
+	if shortTimersBesideCampaign || s.slowsMarketing() || s.Faults.has(faults.PausedName) {
 		all = EveryEmailWithEarlySweeper()
 	}
 	all = append(all, "cancel-is-honoured", "cancel-is-prompt")
@@ -30,31 +30,31 @@ func (s Schedule) checks() []string {
 		}
 	}
 	addIf(s.slowsMarketing() && s.Marketing < scenariocheck.FloodMails, scenariocheck.RateIsLimited)
-	addIf(s.Needs(faults.NeedsDesk), "commands-are-true")
+	addIf(s.Faults.Needs(faults.NeedsDesk), "commands-are-true")
 	addIf(s.Marketing > 0 && !s.WholeCampaign, "stop-is-honoured")
 	for _, f := range s.Faults {
 		k := scheduledKind(f.Name)
 		addIf(k.Check != "", k.Check)
 		addIf(k.MaxDelay > 0, "delay-is-bounded")
 	}
-	addIf(s.Needs(faults.NeedsBackup), FailoverChecks()...)
-	addIf(s.asksProvider() && s.HTTP(), scenariocheck.BouncesAreReported)
-	addIf(s.asksProvider(), scenariocheck.ReportsAreRecorded)
+	addIf(s.Faults.Needs(faults.NeedsBackup), FailoverChecks()...)
+	addIf(s.Reconcile.asksProvider() && s.HTTP(), scenariocheck.BouncesAreReported)
+	addIf(s.Reconcile.asksProvider(), scenariocheck.ReportsAreRecorded)
 	addIf(s.needsOwnTemplates(), "delay-is-honoured", "urgent-goes-first", "channels-are-independent")
 	addIf(s.needsOwnTemplates(), "cancel-beats-schedule")
-	addIf(s.usesSQL(), "transactions-are-kept", "commit-is-prompt")
+	addIf(s.usesSQL(s.Monolith), "transactions-are-kept", "commit-is-prompt")
 	addIf(s.hasExpiringNotification(), "expiry-is-honoured")
 	addIf(s.keepsFloodWaiting(), "flood-is-accepted", "backlog-present", scenariocheck.FaultsMeetFlood, scenariocheck.UntouchedStayFast, scenariocheck.TicketsGoFirst)
 	// An open-ended load may end before the first customer whose cancellation overtakes.
 	addIf(s.openEnded() && s.Generated.Overtake > 0, scenariocheck.CancellationsOvertake)
 	addIf(s.WholeCampaign && s.deliversEverything(), "campaign-delivered")
 	addIf(s.p95Limit() != 0, scenariocheck.AllTicketsFast)
-	addIf(s.readsPostfixLog(), scenariocheck.NothingStaysUnknown)
+	addIf(s.Reconcile.readsPostfixLog(), scenariocheck.NothingStaysUnknown)
 	// A retry may come before the reader has seen the first copy, unless the default timers give the reader time.
 	// The variant at-least-once never had this check, and its saved schedules are judged as before.
 	readerHasTime := s.Variant == DefaultPolicies().Name() && s.DefaultSettings
 	promisesOneCopy := s.Variant == AtMostOnce().Name() || readerHasTime
-	addIf(s.readsPostfixLog() && promisesOneCopy && s.deliversEverything(), scenariocheck.ExactlyOnce)
+	addIf(s.Reconcile.readsPostfixLog() && promisesOneCopy && s.deliversEverything(), scenariocheck.ExactlyOnce)
 	if s.p95Limit() > scenariocheck.TicketP95Limit { // these checks would overrule it
 		ofFiveSeconds := []string{"on-time", "untouched-on-time", "commit-is-prompt", scenariocheck.UntouchedStayFast, scenariocheck.OthersStayFast}
 		all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(ofFiveSeconds, name) })

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 
@@ -13,11 +12,19 @@ import (
 )
 
 const (
-	// UsualAttempts is the default of [Schedule.Attempts]: one more than there are retry delays.
+	// UsualAttempts is the default of [Configuration.Attempts]: one more than there are retry delays.
 	UsualAttempts = 4
 	// maxAttempts is its highest value. Each further attempt repeats the longest delay.
 	maxAttempts = 100
 )
+
+// Configuration is the part of a [Schedule] that changes how the services and the mail server work.
+type Configuration struct {
+	// Attempts is how many an email gets, up to [maxAttempts]. 0 means [UsualAttempts], or the default with DefaultSettings.
+	Attempts int `json:"attempts,omitempty"`
+	// Settings are names of [Settings].
+	Settings []string `json:"settings,omitempty"`
+}
 
 // Setting switches the services to a code path that their defaults do not take.
 type Setting struct {
@@ -99,37 +106,24 @@ func (f Scheduled) delayProblem() error {
 }
 
 // withConfiguration gives the system the schedule's attempts and settings. The checks read the attempts from system too.
-func (s Schedule) withConfiguration(system *System) {
-	if s.Attempts > 0 {
-		system.MaxAttempts = s.Attempts
-		for len(system.RetryDelays) < s.Attempts-1 {
+func (c Configuration) withConfiguration(system *System) {
+	if c.Attempts > 0 {
+		system.MaxAttempts = c.Attempts
+		for len(system.RetryDelays) < c.Attempts-1 {
 			system.RetryDelays = append(system.RetryDelays, slices.Max(system.RetryDelays))
 		}
 		delete(system.Env, "NOTIFYD_MAX_ATTEMPTS") // default_settings has emptied both
 		delete(system.Env, "MONOLITHD_MAX_ATTEMPTS")
 	}
-	for _, setting := range Settings(s.Monolith) {
-		if slices.Contains(s.Settings, setting.Name) {
+	for _, setting := range Settings(system.Monolith) {
+		if slices.Contains(c.Settings, setting.Name) {
 			maps.Copy(system.Env, setting.variables)
 		}
 	}
 }
 
 // hasFewAttempts reports that a few kills or lost replies can use up the attempts of an email.
-func (s Schedule) hasFewAttempts() bool { return s.Attempts > 0 && s.Attempts < UsualAttempts }
-
-// ShareAddresses gives one customer in four the address of another. Half of them take that of the customer before,
-// so that both emails are on their way together. The others take that of any earlier customer.
-func (s *Schedule) ShareAddresses(r *rand.Rand) {
-	s.SharedAddresses = true
-	for i := 1; i < len(s.Customers); i += 4 {
-		other := i - 1
-		if r.IntN(2) == 0 {
-			other = r.IntN(i)
-		}
-		s.Customers[i].Recipient = s.Customers[other].Recipient
-	}
-}
+func (c Configuration) hasFewAttempts() bool { return c.Attempts > 0 && c.Attempts < UsualAttempts }
 
 // WithOwnAddresses returns the schedule in which no customer has the address of an earlier one.
 func (s Schedule) WithOwnAddresses() Schedule {

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
+	"slices"
 	"time"
 
 	"mailproof/harness/faults"
 )
 
-// GeneratedCustomers is the short form of [Schedule.Customers] in a file.
+// GeneratedCustomers is the short form of [Workload.Customers] in a file.
 type GeneratedCustomers struct {
 	// Count is 0 for customers who keep coming until the campaign and the faults have ended.
 	Count     int     `json:"count,omitempty"`
@@ -38,7 +40,7 @@ func (s Schedule) customersProblem() error {
 		return fmt.Errorf("customers: count is %d, and must be from 1 to %d", g.Count, maxCustomers)
 	case g.Count == 0 && !s.WholeCampaign && s.Minimums.Confirmed == 0:
 		return errors.New(`customers: count is missing; only with "whole_campaign" or "minimums": {"confirmed": …} can they come until the faults have ended`)
-	case g.Count == 0 && (s.BehindMarketing || s.SharedAddresses || s.has(faults.Lose250Name)):
+	case g.Count == 0 && (s.BehindMarketing || s.SharedAddresses || s.Faults.has(faults.Lose250Name)):
 		return errors.New("customers: count is missing, and behind_marketing, shared_addresses and the fault lose-250 need it")
 	case g.PerSecond < minCustomerRate || g.PerSecond > maxCustomerRate:
 		return fmt.Errorf("customers: per_second is %g, and must be from %g to %d", g.PerSecond, minCustomerRate, maxCustomerRate)
@@ -55,7 +57,7 @@ func (s Schedule) customersProblem() error {
 }
 
 // openEnded reports that customers keep coming until the campaign and the faults have ended.
-func (s Schedule) openEnded() bool { return s.Generated != nil && s.Generated.Count == 0 }
+func (w Workload) openEnded() bool { return w.Generated != nil && w.Generated.Count == 0 }
 
 // portion returns a share of n, and at least one unless the share is 0.
 func portion(share float64, n int) int {
@@ -124,12 +126,30 @@ func (s Schedule) MarshalJSON() ([]byte, error) {
 	return json.Marshal(shortSchedule{scheduleFields(s), s.Generated})
 }
 
-func (s Schedule) describeCustomers() string {
+func (w Workload) describeCustomers() string {
 	switch {
-	case s.openEnded():
-		return fmt.Sprintf("%g customers a second", s.Generated.PerSecond)
-	case s.Generated != nil:
-		return fmt.Sprintf("%d customers", s.Generated.Count)
+	case w.openEnded():
+		return fmt.Sprintf("%g customers a second", w.Generated.PerSecond)
+	case w.Generated != nil:
+		return fmt.Sprintf("%d customers", w.Generated.Count)
 	}
-	return fmt.Sprintf("%d customers", len(s.Customers))
+	return fmt.Sprintf("%d customers", len(w.Customers))
+}
+
+// DrawCustomers draws n customers. One in three changes the booking afterwards. Orders of monolithd
+// can only be cancelled.
+func DrawCustomers(r *rand.Rand, n int, perSecond float64, monolith bool) ([]Booking, error) {
+	customers, err := drawBookings(r, n, perSecond, "guest")
+	drawAddresses(r, customers)
+	for i := range customers {
+		if r.IntN(3) == 0 {
+			customers[i].Overtaken, customers[i].Then = DrawChanges(r)
+		}
+		if monolith {
+			customers[i].Overtaken = false
+			customers[i].Then = slices.DeleteFunc(customers[i].Then, func(s Step) bool { return s.Do != Cancel && s.Do != Ask })
+		}
+	}
+	drawRaces(r, customers, monolith)
+	return customers, err
 }

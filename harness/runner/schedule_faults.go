@@ -58,7 +58,7 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf("the fault %s cannot run with whole_campaign or behind_marketing, because the campaign would wait for a day", name)
 	case s.Marketing == 0 && name == faults.QuotaRenews:
 		return fmt.Errorf("the fault %s needs marketing, because only that waits for a quota", name)
-	case s.has(faults.QuotaReached) && name == faults.QuotaRenews:
+	case s.Faults.has(faults.QuotaReached) && name == faults.QuotaRenews:
 		return fmt.Errorf("the fault %s cannot run with %s, which sets another quota", name, faults.QuotaReached)
 	case len(f.AimedAt) > 0 && k.Needs&faults.NeedsRecipients == 0:
 		return fmt.Errorf("the fault %s takes no aimed_at (%s)", name, faultReference)
@@ -168,10 +168,6 @@ const (
 	faultExpires = "campaign-expires"
 )
 
-func (s Schedule) has(fault string) bool {
-	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Name == fault })
-}
-
 // FloodKills names the faults that kill a mail service beside a campaign.
 func FloodKills() []string {
 	return []string{"mail-service-killed", faults.KilledAfterStoringName, faults.KilledBeforeStoringName}
@@ -209,9 +205,9 @@ func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
 		return env.Outage(f.Name, p)
 	}
 	if s.InTurn {
-		return append(all, s.inTurn(env, build)...)
+		return append(all, s.Faults.inTurn(env, build)...)
 	}
-	return append(all, s.inTime(env.States, campaign, build)...)
+	return append(all, s.Faults.inTime(env.States, campaign, build)...)
 }
 
 // params says how strongly fault i is injected.

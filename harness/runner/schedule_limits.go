@@ -28,22 +28,22 @@ func (s Schedule) withRoomForLimits(system *System) {
 	if s.DefaultSettings {
 		return
 	}
-	if s.Needs(faults.NeedsLongDeadline) {
+	if s.Faults.Needs(faults.NeedsLongDeadline) {
 		system.Lease += longDeadline - system.SendDeadline
 		system.SendDeadline = longDeadline
 	}
-	if s.Needs(faults.NeedsOwnRun) && !s.NoSweeper {
+	if s.Faults.Needs(faults.NeedsOwnRun) && !s.NoSweeper {
 		system.SweepGrace = time.Minute
 	}
 }
 
 // withRoomForFaults gives the system what a fault needs that holds sessions, outlasts a lease, or shows a wrong clock.
 func (s Schedule) withRoomForFaults(system *System) {
-	if s.Needs(faults.NeedsLongHold) && system.SendDeadline < scenariocheck.DrainDeadline {
+	if s.Faults.Needs(faults.NeedsLongHold) && system.SendDeadline < scenariocheck.DrainDeadline {
 		system.Lease += scenariocheck.DrainDeadline - system.SendDeadline
 		system.SendDeadline = scenariocheck.DrainDeadline
 	}
-	if s.has(faults.PausedName) {
+	if s.Faults.has(faults.PausedName) {
 		system.MailServices = 2
 		system.SendDeadline = time.Second
 		system.Lease = shortLease
@@ -53,7 +53,7 @@ func (s Schedule) withRoomForFaults(system *System) {
 		system.SweepEvery = 250 * time.Millisecond
 		system.SweepGrace = 200 * time.Millisecond
 	}
-	if s.has(faults.ClockWrongName) {
+	if s.Faults.has(faults.ClockWrongName) {
 		system.Clocks = faults.WrongClocks()
 	}
 }

@@ -18,26 +18,26 @@ type Minimums struct {
 	AllDelivered bool `json:"all_delivered,omitempty"`
 }
 
-func (s Schedule) minimumsProblem() error {
-	if n := s.Minimums.Confirmed; n < 0 || n > maxCustomers {
+func (m Minimums) problem(scheduled FaultList) error {
+	if n := m.Confirmed; n < 0 || n > maxCustomers {
 		return fmt.Errorf("minimums: confirmed is %d, and must be from 1 to %d", n, maxCustomers)
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.Minimums.Injections)) {
-		if !s.has(name) {
+	for _, name := range slices.Sorted(maps.Keys(m.Injections)) {
+		if !scheduled.has(name) {
 			return fmt.Errorf("minimums: injections names %q, and no fault of the schedule has that name", name)
 		}
-		if n := s.Minimums.Injections[name]; n < 1 {
+		if n := m.Injections[name]; n < 1 {
 			return fmt.Errorf("minimums: injections of %s is %d, and must be at least 1", name, n)
 		}
 	}
 	return nil
 }
 
-// withMinimums changes the setup of a schedule as [Schedule.Minimums] asks.
-func (s Schedule) withMinimums(setup *Setup) {
-	setup.Minimums.Confirmed = max(setup.Minimums.Confirmed, s.Minimums.Confirmed)
-	setup.Minimums.Injections = s.Minimums.Injections
-	if s.Minimums.AllDelivered {
+// apply changes the setup of a schedule as the minimums ask.
+func (m Minimums) apply(setup *Setup) {
+	setup.Minimums.Confirmed = max(setup.Minimums.Confirmed, m.Confirmed)
+	setup.Minimums.Injections = m.Injections
+	if m.AllDelivered {
 		setup.Undelivered = nil
 	}
 }
@@ -47,6 +47,6 @@ func (s Schedule) withMinimums(setup *Setup) {
 func (s Schedule) mayRemoveDeadLetters() bool {
 	hasSteps := slices.ContainsFunc(s.Customers, func(b Booking) bool { return len(b.Then) > 0 })
 	drawsSteps := s.Generated != nil && s.Generated.Cancel+s.Generated.Overtake > 0
-	cancels := hasSteps || drawsSteps || len(s.Notifications) > 0 || s.Marketing > 0 || s.has(faults.CustomersCancelName)
-	return !s.Minimums.AllDelivered || cancels || s.Needs(faults.NeedsDead|faults.NeedsDesk)
+	cancels := hasSteps || drawsSteps || len(s.Notifications) > 0 || s.Marketing > 0 || s.Faults.has(faults.CustomersCancelName)
+	return !s.Minimums.AllDelivered || cancels || s.Faults.Needs(faults.NeedsDead|faults.NeedsDesk)
 }

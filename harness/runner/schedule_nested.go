@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"mailproof/harness/evidence"
@@ -15,9 +14,9 @@ import (
 
 // Nests returns, for each fault that is inside no other, its index and those of the faults inside it.
 // A nest is a fault together with the faults inside it. Each nest begins when the nest before it has ended.
-func (s Schedule) Nests() (all [][]int) {
-	for i := range s.Faults {
-		outer := s.Outer(i)
+func (l FaultList) Nests() (all [][]int) {
+	for i := range l {
+		outer := l.Outer(i)
 		if at := slices.IndexFunc(all, func(nest []int) bool { return nest[0] == outer }); at >= 0 {
 			all[at] = append(all[at], i)
 		} else {
@@ -28,27 +27,27 @@ func (s Schedule) Nests() (all [][]int) {
 }
 
 // Outer returns the index of the fault inside which fault i begins, -1 for none.
-func (s Schedule) Outer(i int) int {
+func (l FaultList) Outer(i int) int {
 	outer := i - 1
-	for outer >= 0 && s.Faults[outer].Name != s.Faults[i].While {
+	for outer >= 0 && l[outer].Name != l[i].While {
 		outer--
 	}
 	return outer
 }
 
-func (s Schedule) nestingProblem(i int) error {
-	f, at := s.Faults[i], s.Outer(i)
+func (l FaultList) nestingProblem(i int) error {
+	f, at := l[i], l.Outer(i)
 	switch {
 	case f.While == "":
 		return nil
 	case at < 0:
 		return fmt.Errorf("while is %q, and no fault before it has that name", f.While)
-	case s.Faults[at].While != "":
+	case l[at].While != "":
 		return fmt.Errorf("while is %q, which is itself inside another fault", f.While)
-	case !FaultNeeds(f.While, faults.NeedsDuration) || s.Faults[at].AtTicket:
+	case !FaultNeeds(f.While, faults.NeedsDuration) || l[at].AtTicket:
 		return fmt.Errorf("while is %q, which has no duration", f.While)
-	case f.After >= s.Faults[at].Lasts:
-		return fmt.Errorf("after is %s, and %s lasts only %s", f.After.D(), f.While, s.Faults[at].Lasts.D())
+	case f.After >= l[at].Lasts:
+		return fmt.Errorf("after is %s, and %s lasts only %s", f.After.D(), f.While, l[at].Lasts.D())
 	}
 	return nil
 }
@@ -60,13 +59,13 @@ type timed struct {
 }
 
 // inTime lets the outages that build returns begin as the schedule says.
-func (s Schedule) inTime(emails *states, campaign *campaignToEnd, build func(int, Scheduled) faults.Outage) []faults.Fault {
-	all, locks := make([]faults.Fault, len(s.Faults)), map[string]*sync.Mutex{}
+func (l FaultList) inTime(emails *states, campaign *campaignToEnd, build func(int, Scheduled) faults.Outage) []faults.Fault {
+	all, locks := make([]faults.Fault, len(l)), map[string]*sync.Mutex{}
 	var before []timed // the latest nest
-	for _, nest := range s.Nests() {
+	for _, nest := range l.Nests() {
 		var made []timed
 		for n, i := range nest {
-			f := s.Faults[i]
+			f := l[i]
 			if f.lastsThroughout() {
 				continue
 			}
@@ -180,49 +179,4 @@ func occupied(o faults.Outage) string {
 		return string(evidence.Kafka)
 	}
 	return ""
-}
-
-func (s *states) sawOp(o *evidence.Op) {
-	if o.Name == "confirm" && o.Outcome == evidence.OpOK {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.confirmed = append(s.confirmed, o.Booking)
-	}
-}
-
-func (s *states) lastConfirmed(n int) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.confirmed[max(0, len(s.confirmed)-n):])
-}
-
-// latest returns up to n of the customers who confirmed last and plan nothing else. It returns none twice.
-func (s *states) latest(n int, customers []Booking) (found []Booking) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for len(found) < n && len(s.confirmed) > 0 {
-		id := s.confirmed[len(s.confirmed)-1]
-		s.confirmed = slices.DeleteFunc(s.confirmed, func(other string) bool { return other == id })
-		if i := slices.IndexFunc(customers, func(b Booking) bool { return b.ID == id }); i >= 0 && len(customers[i].Then) == 0 {
-			found = append(found, customers[i])
-		}
-	}
-	return found
-}
-
-// cancelLatest is [faults.Site.CancelLatest].
-func (env *Env) cancelLatest(ctx context.Context, n int) int {
-	latest := env.States.latest(n, env.Plan.DuringFaults)
-	if len(latest) == 0 {
-		env.States.await(ctx, "SENDING")
-		latest = env.States.latest(n, env.Plan.DuringFaults)
-	}
-	var cancelled atomic.Int64
-	var all sync.WaitGroup
-	customers := NewClients(env.Target, evidence.Now, env.Record)
-	for _, b := range latest {
-		all.Go(func() { cancelled.Add(int64(btoi(customers.Step(ctx, b, Cancel, 1) == nil))) })
-	}
-	all.Wait()
-	return int(cancelled.Load())
 }

@@ -25,7 +25,7 @@ func TestAFaultBeginsInsideAnother(t *testing.T) {
 	}}
 	synctest.Test(t, func(t *testing.T) {
 		start, began := time.Now(), make([]float64, len(s.Faults))
-		all := s.inTime(new(states), nil, func(i int, f Scheduled) faults.Outage {
+		all := s.Faults.inTime(new(states), nil, func(i int, f Scheduled) faults.Outage {
 			return faults.Outage{Inject: func(ctx context.Context) (faults.Witness, error) {
 				began[i] = time.Since(start).Seconds()
 				return faults.Witness{}, waitFor(ctx, f.Lasts.D())

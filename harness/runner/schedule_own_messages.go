@@ -17,20 +17,20 @@ const notifications = 30
 
 // DrawOwnMessages adds what is not the email of a booking: one customer in six gets an SMS, one in twelve a
 // reminder, and other services ask for messages. It changes no customer's steps.
-func (s *Schedule) DrawOwnMessages(r *rand.Rand) {
-	for i := range s.Customers {
-		if b := &s.Customers[i]; r.IntN(6) == 0 {
+func (w *Workload) DrawOwnMessages(r *rand.Rand) {
+	for i := range w.Customers {
+		if b := &w.Customers[i]; r.IntN(6) == 0 {
 			b.Phone, b.NoEmail = responses.PhoneNumber(1, i), r.IntN(4) == 0
 		}
 	}
-	delay := s.drawReminders(r)
-	s.drawNotifications(func(i int, at Duration) Notification { return drawNotification(r, i, at, delay(at)) })
+	delay := w.drawReminders(r)
+	w.drawNotifications(func(i int, at Duration) Notification { return drawNotification(r, i, at, delay(at)) })
 }
 
 // lastBooking is when the last customer comes, after a second at the earliest.
-func (s *Schedule) lastBooking() time.Duration {
+func (w *Workload) lastBooking() time.Duration {
 	last := time.Second
-	for _, b := range s.Customers {
+	for _, b := range w.Customers {
 		last = max(last, b.At.D())
 	}
 	return last
@@ -38,14 +38,14 @@ func (s *Schedule) lastBooking() time.Duration {
 
 // drawReminders gives the schedule random reminders, and returns the generator of their delays. Nothing is due long after
 // the last customer, so the reminders do not prolong the run.
-func (s *Schedule) drawReminders(r *rand.Rand) (delay func(from Duration) Duration) {
-	lasts := s.lastBooking()
+func (w *Workload) drawReminders(r *rand.Rand) (delay func(from Duration) Duration) {
+	lasts := w.lastBooking()
 	delay = func(from Duration) Duration {
 		most := min(4*time.Second, max(time.Second, lasts-from.D()))
 		return Duration(most/2 + time.Duration(r.Int64N(int64(most/2))).Round(time.Millisecond))
 	}
-	for i := range s.Customers {
-		if b := &s.Customers[i]; r.IntN(24) == 0 || len(b.Then) > 0 && r.IntN(10) == 0 {
+	for i := range w.Customers {
+		if b := &w.Customers[i]; r.IntN(24) == 0 || len(b.Then) > 0 && r.IntN(10) == 0 {
 			b.Reminder = delay(b.At)
 		}
 	}
@@ -53,29 +53,29 @@ func (s *Schedule) drawReminders(r *rand.Rand) (delay func(from Duration) Durati
 }
 
 // drawNotifications spreads them over the time in which customers come.
-func (s *Schedule) drawNotifications(draw func(i int, at Duration) Notification) {
-	lasts := s.lastBooking()
-	s.Notifications = make([]Notification, notifications)
-	for i := range s.Notifications {
+func (w *Workload) drawNotifications(draw func(i int, at Duration) Notification) {
+	lasts := w.lastBooking()
+	w.Notifications = make([]Notification, notifications)
+	for i := range w.Notifications {
 		at := Duration((time.Duration(i) * lasts / notifications).Round(time.Millisecond))
-		s.Notifications[i] = draw(i, at)
+		w.Notifications[i] = draw(i, at)
 	}
-	s.nameRequestsAfterBookings()
+	w.nameRequestsAfterBookings()
 }
 
 // nameRequestsAfterBookings gives every third request the id of a booking as its key, and another third the key of that
 // booking's ticket. The customer is the next to book. Neither may take the place of the other, or meet its cancellation.
-func (s *Schedule) nameRequestsAfterBookings() {
+func (w *Workload) nameRequestsAfterBookings() {
 	next := 0
-	for i := range s.Notifications {
-		n := &s.Notifications[i]
-		for next < len(s.Customers) && s.Customers[next].At < n.At {
+	for i := range w.Notifications {
+		n := &w.Notifications[i]
+		for next < len(w.Customers) && w.Customers[next].At < n.At {
 			next++
 		}
-		if next == len(s.Customers) {
+		if next == len(w.Customers) {
 			return
 		}
-		id := s.Customers[next].ID
+		id := w.Customers[next].ID
 		n.Key = []string{n.Key, id, "ticket:" + id}[i%3]
 		next++
 	}
@@ -119,8 +119,8 @@ func drawNotification(r *rand.Rand, i int, at, delay Duration) Notification {
 }
 
 // HasOwnMessages reports an SMS, a reminder or a notification.
-func (s Schedule) HasOwnMessages() bool {
-	return Plan{DuringFaults: s.Customers, Notifications: s.Notifications}.wantsOwnMessages()
+func (w Workload) HasOwnMessages() bool {
+	return Plan{DuringFaults: w.Customers, Notifications: w.Notifications}.wantsOwnMessages()
 }
 
 // WithoutOwnMessages returns the schedule in which each customer gets only the email of the booking.
@@ -133,12 +133,9 @@ func (s Schedule) WithoutOwnMessages() Schedule {
 	return s
 }
 
-// NeedsSMS reports a fault of the SMS provider.
-func (s Schedule) NeedsSMS() bool { return s.Needs(faults.NeedsSMS) }
-
-func (s Schedule) ownMessagesProblem() error {
-	for _, b := range s.Customers {
-		if s.Monolith && b.Phone != "" {
+func (w Workload) ownMessagesProblem(monolith bool) error {
+	for _, b := range w.Customers {
+		if monolith && b.Phone != "" {
 			return fmt.Errorf("customer %s has a phone, and a schedule of monolithd has no SMS", b.ID)
 		}
 		if b.NoEmail && b.Phone == "" {
@@ -146,8 +143,8 @@ func (s Schedule) ownMessagesProblem() error {
 		}
 	}
 	keys := map[string]bool{}
-	for i, n := range s.Notifications {
-		if err := cmp.Or(s.targetProblem(n), n.problem()); err != nil {
+	for i, n := range w.Notifications {
+		if err := cmp.Or(n.targetProblem(monolith), n.problem()); err != nil {
 			return fmt.Errorf("notification %d: %w", i+1, err)
 		}
 		if keys[n.Key] {
@@ -169,7 +166,7 @@ func (s Schedule) withOwnMessages(setup *Setup) {
 	if !s.Monolith && slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return verify.MayHideKafka(scheduledKind(f.Name).Harm) }) {
 		setup.relayWait = verify.RelayWait
 	}
-	if (s.has(FaultBacklog) || s.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
+	if (s.Faults.has(FaultBacklog) || s.Faults.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
 		system.SweepGrace = time.Minute // the sweeper cannot know how long a backlog or the pause after a 503 lasts
 	}
 	// As for tickets, which of them a fault may keep from their recipients is for the other checks.
@@ -179,15 +176,15 @@ func (s Schedule) withOwnMessages(setup *Setup) {
 }
 
 func (s Schedule) sendsSMS() bool {
-	return s.NeedsSMS() || s.SMSEvery > 0 || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
+	return s.Faults.NeedsSMS() || s.SMSEvery > 0 || slices.ContainsFunc(s.Customers, func(b Booking) bool { return b.Phone != "" }) ||
 		slices.ContainsFunc(s.Notifications, func(n Notification) bool { return n.SMS })
 }
 
 func (s Schedule) needsOwnTemplates() bool {
-	return s.HasOwnMessages() || s.has(FaultBacklog) || s.Needs(faults.NeedsDesk)
+	return s.HasOwnMessages() || s.Faults.has(FaultBacklog) || s.Faults.Needs(faults.NeedsDesk)
 }
 
 // hasExpiringNotification reports one that the system stores, and may find expired.
-func (s Schedule) hasExpiringNotification() bool {
-	return slices.ContainsFunc(s.Notifications, func(n Notification) bool { return (n.Kafka && n.Late) || n.Expires > 0 })
+func (w Workload) hasExpiringNotification() bool {
+	return slices.ContainsFunc(w.Notifications, func(n Notification) bool { return (n.Kafka && n.Late) || n.Expires > 0 })
 }

@@ -8,7 +8,10 @@ import (
 	"mailproof/harness/faults"
 )
 
-// Values of [Schedule.Reconcile].
+// Reconcile says where the system looks up emails that are UNKNOWN; "" for nowhere.
+type Reconcile string
+
+// The other values of [Reconcile].
 const (
 	ByLog  = "log"
 	ByList = "list" // of a mail API, which is read at one request a second
@@ -17,9 +20,9 @@ const (
 )
 
 // asksProvider reports that the services' own reconciler looks emails up.
-func (s Schedule) asksProvider() bool { return s.Reconcile == ByLog || s.Reconcile == ByList }
+func (r Reconcile) asksProvider() bool { return r == ByLog || r == ByList }
 
-func (s Schedule) readsPostfixLog() bool { return s.Reconcile == ByPostfixLog }
+func (r Reconcile) readsPostfixLog() bool { return r == ByPostfixLog }
 
 // AllowsPostfixLog reports that each attempt goes to one SMTP server, which keeps every copy as Postfix does.
 func (s Schedule) AllowsPostfixLog() bool {
@@ -29,18 +32,18 @@ func (s Schedule) AllowsPostfixLog() bool {
 
 func (s Schedule) reconcileProblem() error {
 	switch {
-	case s.Reconcile != "" && !s.asksProvider() && !s.readsPostfixLog():
+	case s.Reconcile != "" && !s.Reconcile.asksProvider() && !s.Reconcile.readsPostfixLog():
 		return fmt.Errorf("reconcile is %q, and must be %s, %s or %s", s.Reconcile, ByPostfixLog, ByLog, ByList)
-	case s.readsPostfixLog() && (s.HTTP() || scheduledVariants()[s.Variant].Deduplicating):
+	case s.Reconcile.readsPostfixLog() && (s.HTTP() || scheduledVariants()[s.Variant].Deduplicating):
 		return errors.New("postfix-log needs an SMTP server that keeps every copy, as Postfix does: use the variant at-most-once, at-least-once or default-policies")
-	case s.readsPostfixLog() && s.Backup:
+	case s.Reconcile.readsPostfixLog() && s.Backup:
 		return errors.New("postfix-log excludes backup: an attempt at the backup provider is in no line of the log")
 	case s.Reconcile == ByList && !s.HTTP():
 		return errors.New("only a mail API has a list to reconcile by: use the variant at-most-once-http")
 	}
 	for _, f := range s.Faults {
 		lacksLog := s.Reconcile != ByLog && FaultNeeds(f.Name, faults.NeedsUnknown)
-		lacksReports := !s.asksProvider() && FaultNeeds(f.Name, faults.NeedsReports)
+		lacksReports := !s.Reconcile.asksProvider() && FaultNeeds(f.Name, faults.NeedsReports)
 		if lacksLog || lacksReports {
 			return fmt.Errorf(`the fault %s needs "reconcile": %q`, f.Name, ByLog)
 		}
@@ -51,19 +54,19 @@ func (s Schedule) reconcileProblem() error {
 	return nil
 }
 
-// AddReconciliation lets the system find out what became of its emails.
-func (s Schedule) AddReconciliation(setup *Setup) {
-	if s.readsPostfixLog() {
+// Apply lets the system find out what became of its emails.
+func (r Reconcile) Apply(setup *Setup) {
+	if r.readsPostfixLog() {
 		setup.System.PostfixLog = true
 		// The reader proves an email absent only if the log has one that was sent before it.
 		setup.Load.Baseline = 1
 		setup.Load.PerSecond = TicketRate
 	}
-	if !s.asksProvider() {
+	if !r.asksProvider() {
 		return
 	}
 	system := &setup.System
-	system.ReconcileEvery, system.APILog = 500*time.Millisecond, s.Reconcile == ByLog
+	system.ReconcileEvery, system.APILog = 500*time.Millisecond, r == ByLog
 	// The fakes end a session with its connection, and their log is 1.5 s late. So absence can be proven within a run.
 	for _, service := range []string{"NOTIFYD_", "MONOLITHD_"} {
 		system.Env[service+"SERVER_SESSION"], system.Env[service+"PROVIDER_PROCESSING"] = "1s", "2s"

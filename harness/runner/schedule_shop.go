@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// DrawShopEmails is [Schedule.DrawOwnMessages] for monolithd. One customer in twelve gets a reminder, and the shop
+// DrawShopEmails is [Workload.DrawOwnMessages] for monolithd. One customer in twelve gets a reminder, and the shop
 // requests, replaces and cancels emails of its own.
-func (s *Schedule) DrawShopEmails(r *rand.Rand) {
-	delay := s.drawReminders(r)
-	s.drawNotifications(func(i int, at Duration) Notification { return drawShopEmail(r, i, at, delay(at)) })
+func (w *Workload) DrawShopEmails(r *rand.Rand) {
+	delay := w.drawReminders(r)
+	w.drawNotifications(func(i int, at Duration) Notification { return drawShopEmail(r, i, at, delay(at)) })
 }
 
 // drawShopEmail takes the kinds in turn, so that each schedule has all of them. A replacement or cancellation that comes
@@ -59,18 +59,18 @@ func drawShopEmail(r *rand.Rand, i int, at, delay Duration) Notification {
 }
 
 // usesSQL reports a call of an SQL function.
-func (s Schedule) usesSQL() bool {
-	return slices.ContainsFunc(s.Notifications, func(n Notification) bool {
-		return n.SQL || n.has(Replace) || (s.Monolith && n.has(ConfirmElsewhere))
+func (w Workload) usesSQL(monolith bool) bool {
+	return slices.ContainsFunc(w.Notifications, func(n Notification) bool {
+		return n.SQL || n.has(Replace) || (monolith && n.has(ConfirmElsewhere))
 	})
 }
 
 // targetProblem returns what the notification needs that the schedule's system does not have.
-func (s Schedule) targetProblem(n Notification) error {
+func (n Notification) targetProblem(monolith bool) error {
 	switch {
-	case s.Monolith && (n.SMS || n.Kafka || n.has(SendAgain)):
+	case monolith && (n.SMS || n.Kafka || n.has(SendAgain)):
 		return fmt.Errorf("a schedule of monolithd has no sms, kafka or %s", SendAgain)
-	case !s.Monolith && (n.SQL || n.has(Replace)):
+	case !monolith && (n.SQL || n.has(Replace)):
 		return errors.New(`sql and replace need "monolith": the pipeline has no SQL functions`)
 	}
 	return nil

@@ -13,6 +13,13 @@ import (
 	"mailproof/internal/spelling"
 )
 
+// Thresholds is the part of a [Schedule] that lowers timers and batch sizes of bookingd and notifyd, so that a short
+// outage and few customers cross them. docs/harness/write-a-scenario.md lists their names.
+type Thresholds struct {
+	Timers     map[string]Duration `json:"timers,omitempty"`
+	BatchSizes map[string]int      `json:"batch_sizes,omitempty"`
+}
+
 // threshold is a timer or a batch size of the services that a schedule may lower.
 type threshold[T int | time.Duration] struct {
 	name, text string
@@ -78,34 +85,34 @@ var alwaysLowered = []string{"scheduler.remembered-recipients", "gate.readings"}
 
 // DrawThresholds lowers every timer, and about three of four batch sizes. The others keep their size, because some
 // defects need a large batch.
-func (s *Schedule) DrawThresholds(r *rand.Rand) {
-	s.Timers = map[string]Duration{}
-	s.BatchSizes = map[string]int{}
+func (th *Thresholds) DrawThresholds(r *rand.Rand) {
+	th.Timers = map[string]Duration{}
+	th.BatchSizes = map[string]int{}
 	for _, t := range timers() {
-		s.Timers[t.name] = Duration(t.draw(r).Round(100 * time.Millisecond))
+		th.Timers[t.name] = Duration(t.draw(r).Round(100 * time.Millisecond))
 	}
 	for _, b := range batchSizes() {
 		if r.IntN(4) > 0 || slices.Contains(alwaysLowered, b.name) {
-			s.BatchSizes[b.name] = b.draw(r)
+			th.BatchSizes[b.name] = b.draw(r)
 		}
 	}
 }
 
 func (t threshold[T]) draw(r *rand.Rand) T { return t.least + T(r.Int64N(int64(t.small-t.least)+1)) }
 
-func (s Schedule) timerValues() map[string]time.Duration {
+func (th Thresholds) timerValues() map[string]time.Duration {
 	values := map[string]time.Duration{}
-	for name, value := range s.Timers {
+	for name, value := range th.Timers {
 		values[name] = value.D()
 	}
 	return values
 }
 
-func (s Schedule) thresholdsProblem() error {
-	if s.Monolith && len(s.Timers)+len(s.BatchSizes) > 0 {
+func (th Thresholds) thresholdsProblem(monolith bool) error {
+	if monolith && len(th.Timers)+len(th.BatchSizes) > 0 {
 		return errors.New("a schedule of monolithd has no timers or batch_sizes")
 	}
-	return cmp.Or(rangeProblem("timers", timers(), s.timerValues()), rangeProblem("batch_sizes", batchSizes(), s.BatchSizes))
+	return cmp.Or(rangeProblem("timers", timers(), th.timerValues()), rangeProblem("batch_sizes", batchSizes(), th.BatchSizes))
 }
 
 func rangeProblem[T int | time.Duration](field string, all []threshold[T], values map[string]T) error {
@@ -127,11 +134,11 @@ func rangeProblem[T int | time.Duration](field string, all []threshold[T], value
 }
 
 // withThresholds gives the system the schedule's timers and batch sizes, and the constants that its faults need.
-func (s Schedule) withThresholds(system *System) {
+func (th Thresholds) withThresholds(system *System, scheduled FaultList) {
 	constants := map[string]string{}
-	setThresholds(system.Env, constants, timers(), s.timerValues())
-	setThresholds(system.Env, constants, batchSizes(), s.BatchSizes)
-	for _, f := range s.Faults {
+	setThresholds(system.Env, constants, timers(), th.timerValues())
+	setThresholds(system.Env, constants, batchSizes(), th.BatchSizes)
+	for _, f := range scheduled {
 		maps.Copy(constants, scheduledKind(f.Name).Constants)
 	}
 	var entries []string
@@ -141,12 +148,12 @@ func (s Schedule) withThresholds(system *System) {
 	if len(entries) > 0 {
 		system.Env[failpoints] = strings.Join(entries, ";")
 	}
-	if timeout, ok := s.Timers[relayDeliveryTimeout]; ok {
+	if timeout, ok := th.Timers[relayDeliveryTimeout]; ok {
 		system.Env["BOOKINGD_RELAY_PRODUCE_TIMEOUT"] = (timeout.D() / 2).String()
 	}
-	system.shortTimers = len(s.Timers) > 0
-	system.kafkaBatch = s.BatchSizes[kafkaBatch]
-	if s.has("cancellations-repeated") || s.has("offsets-reset") {
+	system.shortTimers = len(th.Timers) > 0
+	system.kafkaBatch = th.BatchSizes[kafkaBatch]
+	if scheduled.has("cancellations-repeated") || scheduled.has("offsets-reset") {
 		system.kafkaBatch = cmp.Or(system.kafkaBatch, shippedKafkaBatch)
 	}
 }

@@ -90,7 +90,7 @@ func TestDrawnThresholdsAreSmallAndSomeBatchesStayLarge(t *testing.T) {
 	for seed := range uint64(schedules) {
 		s := oneCustomer()
 		s.DrawThresholds(rand.New(rand.NewPCG(seed, 0)))
-		require.NoError(t, s.thresholdsProblem())
+		require.NoError(t, s.thresholdsProblem(s.Monolith))
 		require.Len(t, s.Timers, len(timers()))
 		for name, value := range s.Timers {
 			require.LessOrEqual(t, value.D(), 4*time.Second, name)

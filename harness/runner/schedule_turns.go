@@ -38,9 +38,9 @@ func (s Schedule) turnsProblem() error {
 }
 
 // inTurn lets the outages that build returns begin as [Schedule.InTurn] says.
-func (s Schedule) inTurn(env *Env, build func(int, Scheduled) faults.Outage) []faults.Fault {
+func (l FaultList) inTurn(env *Env, build func(int, Scheduled) faults.Outage) []faults.Fault {
 	var outages []faults.Outage
-	for i, f := range s.Faults {
+	for i, f := range l {
 		if f.lastsThroughout() {
 			continue
 		}

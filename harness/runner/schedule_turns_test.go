@@ -26,7 +26,7 @@ func TestAFaultInTurnBeginsWhenTheSystemDeliversAgain(t *testing.T) {
 		env := &Env{States: new(states), Stored: func() int { return int(stored.Load()) }}
 		start := time.Now()
 		began := map[string]time.Duration{}
-		all := s.inTurn(env, func(_ int, f Scheduled) faults.Outage {
+		all := s.Faults.inTurn(env, func(_ int, f Scheduled) faults.Outage {
 			return faults.Outage{Inject: func(ctx context.Context) (faults.Witness, error) {
 				began[f.Name] = time.Since(start)
 				return faults.Witness{}, waitFor(ctx, f.Lasts.D())

@@ -27,7 +27,7 @@ func (s Schedule) Warnings() []string {
 	if s.NoSweeper && s.Monolith {
 		warn("no_sweeper is ignored, because monolithd cannot turn its sweeper off")
 	}
-	if s.DefaultSettings && s.asksProvider() {
+	if s.DefaultSettings && s.Reconcile.asksProvider() {
 		warn("despite default_settings, reconcile shortens the timers of the reconciler")
 	}
 	for i, f := range s.Faults {

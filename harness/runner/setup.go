@@ -113,7 +113,7 @@ type System struct {
 	PostfixLog   bool   // a [logReader] runs beside the system
 	readsLogLate bool   // the write-ahead log is read after the load, from which it would take CPU time
 	OverLimit    string // what a connection above Connections gets
-	shortTimers  bool   // it has [Schedule.Timers]
+	shortTimers  bool   // it has [Thresholds.Timers]
 	kafkaBatch   int    // see [evidence.ParamKafkaBatch]; 0: no backlog is planned
 }
 

@@ -31,11 +31,11 @@ func afterSending(name string) (state string, f runner.Scheduled) {
 // over HTTP. Over SMTP it is every second schedule with few faults and no marketing: the others keep their
 // UNKNOWN emails, so that the checks ask for their cause.
 func reconcile(r *rand.Rand, s *runner.Schedule) {
-	if s.Needs(faults.NeedsList) {
+	if s.Faults.Needs(faults.NeedsList) {
 		s.Reconcile, s.Marketing, s.OneSender = runner.ByList, 0, true
 		return
 	}
-	if s.Needs(faults.NeedsReports) || s.Variant == "at-most-once-http" || s.Variant == "at-most-once" && s.Marketing == 0 && len(s.Faults) < 4 && r.IntN(2) == 0 {
+	if s.Faults.Needs(faults.NeedsReports) || s.Variant == "at-most-once-http" || s.Variant == "at-most-once" && s.Marketing == 0 && len(s.Faults) < 4 && r.IntN(2) == 0 {
 		s.Reconcile, s.Marketing = runner.ByLog, min(s.Marketing, smallFlood)
 	}
 }

@@ -85,7 +85,7 @@ func (p *Plan) drawConfiguration(s *runner.Schedule) {
 	d := dealer{seed: p.Seed - uint64(p.drawn), r: rand.New(rand.NewPCG(p.Seed, 1)), index: p.index()} //nolint:gosec // a count
 	s.Attempts = max(leastAttempts(*s), 1+d.deal("attempts", runner.UsualAttempts, sameStratum))
 	// Three groups of four share, because most of their customers still have an address of their own.
-	if d.deal("addresses", 4, sameStratum) > 0 && !s.Needs(faults.NeedsOwnAddress) {
+	if d.deal("addresses", 4, sameStratum) > 0 && !s.Faults.Needs(faults.NeedsOwnAddress) {
 		s.ShareAddresses(d.r)
 	}
 	for i, f := range s.Faults {

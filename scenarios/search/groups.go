@@ -338,7 +338,7 @@ func faultsEnd(s runner.Schedule) (end time.Duration) {
 // turnsLast is how long customers must book, so that each long outage of a schedule meets some. It is 0 without one.
 func turnsLast(s runner.Schedule) time.Duration {
 	long := []faults.Group{faults.GroupInTurn, faults.GroupSilence, faults.GroupQueues, faults.GroupBacklog, faults.Alone}
-	if s.Needs(faults.NeedsOwnRun) || slices.ContainsFunc(long, func(g faults.Group) bool { return has(s, g) }) {
+	if s.Faults.Needs(faults.NeedsOwnRun) || slices.ContainsFunc(long, func(g faults.Group) bool { return has(s, g) }) {
 		return faultsEnd(s)
 	}
 	return 0

@@ -108,7 +108,7 @@ func TestOnlyAGroupThatNeedsTheSweeperHasIt(t *testing.T) {
 	t.Parallel()
 	plan := Plan{Planned: Coverage{}}
 	for _, s := range plan.everyGroup() {
-		require.Equal(t, s.Needs(faults.NeedsDesk|faults.NeedsSweeper), !s.NoSweeper, s.String())
+		require.Equal(t, s.Faults.Needs(faults.NeedsDesk|faults.NeedsSweeper), !s.NoSweeper, s.String())
 	}
 }
 

@@ -37,7 +37,7 @@ func (s *Search) jobOf(schedule runner.Schedule, rank queue.Rank) queue.Job {
 	load := max(customers/perSecond*time.Second, faultsEnd(schedule), nestsLast(schedule))
 	job := queue.Job{
 		Rank: rank, Cores: scheduleCores, Takes: startAndEnd + load + schedule.RelayWait(),
-		Alone: schedule.Marketing >= fullFlood || schedule.WholeCampaign, Exclusive: schedule.Exclusive(),
+		Alone: schedule.Marketing >= fullFlood || schedule.WholeCampaign, Exclusive: schedule.Faults.Exclusive(),
 	}
 	switch {
 	case job.Exclusive:

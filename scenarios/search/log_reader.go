@@ -65,7 +65,7 @@ func suitsLogReader(s runner.Schedule) bool {
 	switch {
 	case s.Reconcile != "" || !s.AllowsPostfixLog():
 		return false
-	case s.Needs(faults.NeedsDesk): // operators decide on the UNKNOWN emails
+	case s.Faults.Needs(faults.NeedsDesk): // operators decide on the UNKNOWN emails
 		return false
 	case s.NoSweeper && slices.ContainsFunc(s.Faults, breaksRabbitMQ): // the reader leaves a failed wake-up to the sweeper
 		return false

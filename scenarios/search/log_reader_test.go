@@ -52,7 +52,7 @@ func TestNoGroupHasALogReaderThatCannotWork(t *testing.T) {
 			if s.Reconcile != runner.ByPostfixLog {
 				continue
 			}
-			require.False(t, s.Needs(faults.NeedsDesk), s.String())
+			require.False(t, s.Faults.Needs(faults.NeedsDesk), s.String())
 			for _, f := range s.Faults {
 				require.False(t, s.NoSweeper && kind(f.Name).Breaks(evidence.RabbitMQ), s.String())
 			}

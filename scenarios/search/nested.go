@@ -135,7 +135,7 @@ func (n *nests) add(outer string, more time.Duration, allowed func(faults.Kind) 
 // nestsLast is when the last nest of a schedule is expected to end. The first begins after a second of customers.
 func nestsLast(s runner.Schedule) time.Duration {
 	end := time.Second
-	for _, nest := range s.Nests() {
+	for _, nest := range s.Faults.Nests() {
 		if outer := s.Faults[nest[0]]; len(nest) > 1 {
 			end = outer.After.D() + outer.Lasts.D() + restart
 		}
@@ -180,7 +180,7 @@ func (c Coverage) pairsLeft(monolith bool) string {
 // only returns the faults whose index is kept. One that loses the fault around it keeps its time.
 func only(s runner.Schedule, keep func(i int) bool) (kept []runner.Scheduled) {
 	for i, f := range s.Faults {
-		if outer := s.Outer(i); outer >= 0 && !keep(outer) {
+		if outer := s.Faults.Outer(i); outer >= 0 && !keep(outer) {
 			f.While, f.After = "", f.After+s.Faults[outer].After
 		}
 		if keep(i) {

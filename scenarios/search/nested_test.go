@@ -60,7 +60,7 @@ func TestShrinkingKeepsTheOnePairThatMatters(t *testing.T) {
 	plan := Plan{Planned: Coverage{}, drawn: 1}
 	last, err := s.Shrink(t.Context(), &Found{Result: lost, Schedule: plan.Next()}, time.Hour, func(string) {})
 	require.NoError(t, err)
-	require.Equal(t, [][]int{{0, 1}}, last.Schedule.Nests())
+	require.Equal(t, [][]int{{0, 1}}, last.Schedule.Faults.Nests())
 }
 
 func TestReportsArriveWhilePostgresRefusesConnections(t *testing.T) {

@@ -69,7 +69,7 @@ func candidates(f *Found) (all []runner.Schedule) {
 	if s.Reconcile != "" && !slices.ContainsFunc(s.Faults, func(f runner.Scheduled) bool { return runner.FaultNeeds(f.Name, faults.NeedsReports) }) {
 		with(func(c *runner.Schedule) { c.Reconcile = "" })
 	}
-	if s.HasOwnMessages() && !s.NeedsSMS() {
+	if s.HasOwnMessages() && !s.Faults.NeedsSMS() {
 		all = append(all, s.WithoutOwnMessages())
 	}
 	if named := namedNotifications(f); len(named) < len(s.Notifications) {
@@ -99,7 +99,7 @@ func candidates(f *Found) (all []runner.Schedule) {
 		customers(named[:1])
 		customers(named)
 	}
-	if nests := s.Nests(); len(s.Faults) > 3 && len(nests) > 1 {
+	if nests := s.Faults.Nests(); len(s.Faults) > 3 && len(nests) > 1 {
 		for half := range slices.Chunk(nests, (len(nests)+1)/2) {
 			with(func(c *runner.Schedule) {
 				c.Faults = only(s, func(i int) bool { return slices.Contains(slices.Concat(half...), i) })

@@ -57,7 +57,7 @@ func (t trial) asFound(result summary.Scenario) *Found {
 // mustRunAlone reports a schedule that needs the servers for itself. Tickets are on time beside a full flood, but
 // not beside other schedules too.
 func mustRunAlone(s runner.Schedule) bool {
-	return s.Marketing >= fullFlood || s.WholeCampaign || s.Exclusive()
+	return s.Marketing >= fullFlood || s.WholeCampaign || s.Faults.Exclusive()
 }
 
 func (s *Search) trialDir(number int) string {
