@@ -68,7 +68,7 @@ func campaignIntakeSetup(runner.Variant, uint64) runner.Setup {
 		kills := env.Outage("kill-at-random", faults.Params{Times: campaignKills})
 		kills.Pause = faults.Gaps(env.Rand("kills"), 2*time.Second, 5*time.Second)
 		kills.Prepare = faults.For(kills.Pause())
-		return []faults.Fault{refusalsOf(env, readerResponses()), faults.Sequence(evidence.Now, nil, kills)[0], newTwoCallers(env)}
+		return []faults.Fault{faults.Refusals(env.Mail, readerResponses()), faults.Sequence(evidence.Now, nil, kills)[0], newTwoCallers(env)}
 	}
 	return s
 }

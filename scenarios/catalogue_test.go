@@ -82,7 +82,12 @@ func customersOf(t *testing.T, s runner.Scenario, setup runner.Setup) int {
 	if setup.Adjust != nil {
 		setup.Adjust(&plan, runner.NewRand(1, s.Name, "adjust"))
 	}
-	return len(plan.Baseline) + len(plan.DuringFaults)
+	ids := map[string]bool{}
+	for _, b := range slices.Concat(plan.Baseline, plan.DuringFaults) {
+		require.False(t, ids[b.ID], "%s: two customers have the id %s", s.Name, b.ID)
+		ids[b.ID] = true
+	}
+	return len(ids)
 }
 
 // faultNamesOf returns the faults of all variants under one seed.

@@ -1,12 +1,9 @@
 package scenarios
 
 import (
-	"context"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
-	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/verify/scenariocheck"
@@ -28,37 +25,29 @@ func connectionBurst(overLimit, what string) runner.Scenario {
 		Title:    fmt.Sprintf("a burst of tickets and some login codes meet a mail server that serves %d connections, and %s", burstConnections, what),
 		Proves:   []string{"AC6", "OB-10"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
-		Setup:    func(runner.Variant, uint64) runner.Setup { return connectionBurstSetup(overLimit) },
-		Expect:   45 * time.Second,
+		Schedule: func(v runner.Variant, seed uint64) runner.Schedule {
+			return connectionBurstSchedule(v, seed, overLimit)
+		},
+		Expect: 45 * time.Second,
 	}
 }
 
-func connectionBurstSetup(overLimit string) runner.Setup {
-	s := runner.Setup{
-		Minimums: evidence.Minimums{Confirmed: burstTickets, Faults: 1},
-		Checks:   append(runner.EveryEmail(), scenariocheck.LimitCostsNothing, scenariocheck.UrgentUnderLimit),
-		System:   runner.NotifydDefaults(),
-		Load:     runner.Load{Baseline: 5, Bookings: burstTickets, PerSecond: burstPerSecond},
-		Adjust: func(p *runner.Plan, _ *rand.Rand) {
-			for i := 1; i <= burstCodes; i++ {
-				key := fmt.Sprintf("code-%d", i)
-				p.Notifications = append(p.Notifications, runner.Notification{Key: key, To: key + "@customers.test", At: runner.Duration(time.Duration(i) * time.Second), Urgent: true})
-			}
-		},
-		FaultNames:         []string{faults.ProviderConnections},
-		FaultsUntilSettled: true,
-		Faults: func(env *runner.Env) []faults.Fault {
-			return []faults.Fault{permanentLimit{faults.ProviderLimit(faults.ProviderConnections, env.Mail)}}
-		},
-		Quiesce: 4 * time.Minute,
+func connectionBurstSchedule(v runner.Variant, seed uint64, overLimit string) runner.Schedule {
+	s := runner.Schedule{
+		Seed: seed, Variant: v.Name(), DefaultSettings: true,
+		ServiceTime:  runner.Duration(burstServiceTime),
+		OverLimit:    overLimit,
+		Baseline:     runner.Baseline{Count: 5, PerSecond: burstPerSecond},
+		Generated:    &runner.GeneratedCustomers{Count: burstTickets, PerSecond: burstPerSecond},
+		Faults:       []runner.Scheduled{{Name: faults.ProviderConnections, Connections: burstConnections, Throughout: true}},
+		Minimums:     runner.Minimums{Confirmed: burstTickets, AllDelivered: true},
+		Checks:       []string{scenariocheck.LimitCostsNothing, scenariocheck.UrgentUnderLimit},
+		QuiesceLimit: limitsQuiesce,
 	}
-	s.System.MailServices, s.System.OwnTemplates = 2, true
-	s.System.Connections, s.System.OverLimit, s.System.ServiceTime = burstConnections, overLimit, burstServiceTime
+	for i := 1; i <= burstCodes; i++ {
+		key := fmt.Sprintf("code-%d", i)
+		at := runner.Duration(time.Duration(i) * time.Second)
+		s.Notifications = append(s.Notifications, runner.Notification{Key: key, To: key + "@customers.test", At: at, Urgent: true})
+	}
 	return s
 }
-
-// permanentLimit only witnesses the limit with which the mail server was started.
-type permanentLimit struct{ faults.Fault }
-
-func (permanentLimit) Inject(context.Context) error { return nil }
-func (permanentLimit) Remove(context.Context) error { return nil }

@@ -457,7 +457,7 @@ func (s *crashCase) Witness(ctx context.Context) (faults.Witness, error) {
 
 // checkReported compares the reported status of each email with its row.
 func (s *crashCase) checkReported(ctx context.Context, readStates func(context.Context) (map[string]string, error)) error {
-	began, deadline := evidence.Now(), time.Now().Add(reportBound)
+	began, deadline := evidence.Now(), time.Now().Add(runner.ReportBound)
 	states, err := readStates(ctx)
 	if err != nil {
 		return err

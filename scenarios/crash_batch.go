@@ -271,7 +271,7 @@ const replayMore = 2
 func (p *batch) replay(ctx context.Context, b runner.Booking) error {
 	return p.op(ctx, "replay", b, func(ctx context.Context) evidence.OpOutcome {
 		_, err := p.run.env.Parts.Admin.ReplayOne(ctx, p.operator(), p.key(b), replayMore)
-		return outcomeOf(err)
+		return runner.OutcomeOf(err)
 	})
 }
 

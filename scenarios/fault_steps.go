@@ -3,7 +3,6 @@ package scenarios
 import (
 	"errors"
 
-	"mailproof/harness/evidence"
 	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 )
@@ -23,10 +22,3 @@ func impossibleFaults(env *runner.Env, names []string, why string) []faults.Faul
 }
 
 func errorOf[T any](_ T, err error) error { return err }
-
-func outcomeOf(err error) evidence.OpOutcome {
-	if err != nil {
-		return evidence.OpUnknown
-	}
-	return evidence.OpOK
-}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"mailproof/harness/evidence"
+	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/summary"
 	"mailproof/harness/verify"
@@ -110,7 +111,7 @@ func Criteria() []Criterion {
 			ID: "AC7", Text: "replay from the dead-letter queue sends, and never sends an email twice",
 			Scenario: "dlq-replay", By: []string{"duplicates-explained", "no-needless-send", "nothing-lost"},
 			Figure: func(r results) string {
-				return fmt.Sprintf("four operators replayed %d dead emails: %s", r.injections(faultReplays), r.once())
+				return fmt.Sprintf("four operators replayed %d dead emails: %s", r.injections(faults.DeadThenReplayedName), r.once())
 			},
 		},
 		{

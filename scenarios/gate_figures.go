@@ -84,7 +84,7 @@ func (r results) failureScenarios() string {
 		case "cancel-races":
 			what = fmt.Sprintf("%d cancelled, %d claimed after the cancellation was stored", s.Outcomes.Cancelled, s.Outcomes.CancelledButSent)
 		case "malformed-events":
-			what = fmt.Sprintf("%d malformed inputs", one.injections("malformed-events"))
+			what = fmt.Sprintf("%d malformed inputs", one.injections("malformed-events")+one.injections("malformed-messages"))
 		case "expired-lease":
 			what = fmt.Sprintf("%d pauses past the lease", one.injections(faults.PausedName))
 		case "queue-leader-lost":

@@ -27,3 +27,16 @@ func everyWayIn(s runner.Setup, customers int) runner.Setup {
 // oneOfManyDomains is for scenarios in which equal replies must not be taken to be about the account.
 // With a single domain, no sender would do that.
 func oneOfManyDomains(i int) string { return fmt.Sprintf("d%d.customers.test", i%23) }
+
+// drawCustomers draws those of a scenario that then chooses their addresses or steps.
+func drawCustomers(seed uint64, scenario string, count int, perSecond float64) []runner.Booking {
+	// Under the scenario's own name, they would get the ids of its baseline.
+	plan, err := runner.DrawPlan(seed, scenario+" customers", runner.Load{Bookings: count, PerSecond: perSecond})
+	if err != nil {
+		panic(err) // the numbers are fixed
+	}
+	return plan.DuringFaults
+}
+
+// shippedDeadline is for a scenario that waits for no deadline, so that a slow send on full cores does not fail.
+func shippedDeadline() runner.Duration { return runner.Duration(runner.NotifydDefaults().SendDeadline) }

@@ -2,9 +2,7 @@ package scenarios
 
 import (
 	"fmt"
-	"math/rand/v2"
 
-	"mailproof/fakes/script"
 	"mailproof/harness/faults"
 	"mailproof/harness/faults/responses"
 	"mailproof/harness/runner"
@@ -14,45 +12,18 @@ import (
 // The scenarios of AC1, AC3, AC4 and AC5 also have customers with an SMS. The same checks read them.
 
 // withSMS gives one in so many customers a phone, with the kinds of number in turn. The provider refuses some kinds.
-func withSMS(s runner.Scenario, oneIn int, kinds ...int) runner.Scenario {
-	return s.With(func(s *runner.Setup) { addSMS(s, oneIn, kinds) })
-}
-
-func addSMS(s *runner.Setup, oneIn int, kinds []int) {
-	s.System.SMS, s.Checks = true, append(s.Checks, scenariocheck.SMSTakePart)
-	adjust, undelivered := s.Adjust, s.Undelivered
-	s.Adjust = func(p *runner.Plan, r *rand.Rand) {
-		if adjust != nil {
-			adjust(p, r)
-		}
-		for i := 0; i < len(p.DuringFaults); i += oneIn {
-			p.DuringFaults[i].Phone = responses.PhoneNumber(kinds[i/oneIn%len(kinds)], i)
-		}
-	}
-	if undelivered != nil {
-		s.Undelivered = func(p runner.Plan) int {
-			n := undelivered(p)
-			for _, b := range p.DuringFaults {
-				f, ok := responses.For(b.Phone)
-				if ok && f.End() == "dead" {
-					n++
-				}
+func withSMS(scenario runner.Scenario, oneIn int, kinds ...int) runner.Scenario {
+	return changed(scenario, func(s *runner.Schedule) {
+		for i := 0; i < len(s.Customers); i += oneIn {
+			phone := responses.PhoneNumber(kinds[i/oneIn%len(kinds)], i)
+			s.Customers[i].Phone = phone
+			if responses.IsGivenUp(phone) {
+				s.Minimums.DeliveredExcept++
 			}
-			return n
 		}
-	}
-	var rules []script.Rule
-	for _, kind := range kinds {
-		if f, _ := responses.For(responses.NumberPrefix(kind)); f.Code != 0 {
-			rules = append(rules, f.Rule())
-		}
-	}
-	others := s.Faults
-	s.FaultNames = append(s.FaultNames, faults.SMSRefusedName)
-	s.Minimums.Faults++
-	s.Faults = func(env *runner.Env) []faults.Fault {
-		return append(others(env), faults.SMSRules(faults.SMSRefusedName, env.SMS, rules))
-	}
+		s.Faults = append(s.Faults, runner.Scheduled{Name: faults.SMSRefusedName})
+		s.Checks = append(s.Checks, scenariocheck.SMSTakePart)
+	})
 }
 
 // andSMS adds the SMS of all variants to the line of a criterion. A run of an earlier release has none.

@@ -25,19 +25,16 @@ func lostReply() runner.Scenario {
 
 func lostReplySchedule(v runner.Variant, seed uint64) runner.Schedule {
 	const perSecond = 60
-	plan, err := runner.DrawPlan(seed, "lost-reply customers", runner.Load{Bookings: 300, PerSecond: perSecond})
-	if err != nil {
-		panic(err) // the numbers are fixed
-	}
-	for i := range plan.DuringFaults {
+	customers := drawCustomers(seed, "lost-reply", 300, perSecond)
+	for i := range customers {
 		if kinds := []string{faults.DeniedLater, faults.Disconnected}; i%10 < len(kinds) {
-			plan.DuringFaults[i].Recipient = fmt.Sprintf("%s%04d@customers.test", kinds[i%10], i+1)
+			customers[i].Recipient = fmt.Sprintf("%s%04d@customers.test", kinds[i%10], i+1)
 		}
 	}
 	s := runner.Schedule{
 		Seed: seed, Variant: v.Name(), OneSender: true,
 		Baseline:     runner.Baseline{Count: 30, PerSecond: perSecond},
-		Customers:    plan.DuringFaults,
+		Customers:    customers,
 		Faults:       []runner.Scheduled{{Name: "lose-250", Share: 0.2}},
 		Minimums:     runner.Minimums{Confirmed: 300, AllDelivered: true},
 		QuiesceLimit: runner.Duration(time.Minute),

@@ -37,7 +37,7 @@ func drawFloodSchedule(v runner.Variant, seed uint64) runner.Schedule {
 			t.Fatal(err)
 		}
 		for _, i := range r.Perm(floodCustomers)[:rapid.IntRange(3, 12).Draw(t, "more cancellations that overtake")] {
-			s.Customers[i].Overtaken, s.Customers[i].Then = true, []runner.Step{{After: runner.Duration(runner.LateReply), Do: runner.Cancel}}
+			s.Customers[i].Overtaken, s.Customers[i].Then = true, []runner.Step{{After: runner.Duration(faults.LateReply), Do: runner.Cancel}}
 		}
 		s.Faults = drawFloodFaults(t, r, s)
 		s.DrawOwnMessages(r)
@@ -56,8 +56,8 @@ func drawFloodFaults(t *rapid.T, r *rand.Rand, s runner.Schedule) (all []runner.
 	// The first kill hits each ticket that has reached the mail server since replies became late. It waits for no
 	// state, because the changes of rows can arrive seconds late behind those of the campaign.
 	all = []runner.Scheduled{
-		{Name: "reply-late", After: between(time.Second, part/2), Lasts: runner.Duration(runner.LateReply)},
-		{Name: "mail-service-killed", While: "reply-late", After: runner.Duration(runner.LateReply * 4 / 5)},
+		{Name: "reply-late", After: between(time.Second, part/2), Lasts: runner.Duration(faults.LateReply)},
+		{Name: "mail-service-killed", While: "reply-late", After: runner.Duration(faults.LateReply * 4 / 5)},
 	}
 	for i := 1; i < kills; i++ {
 		all = append(all, runner.Scheduled{Name: rapid.SampledFrom(kinds).Draw(t, "kill"), After: runner.Duration(time.Duration(i)*part) + between(part/4, part), When: "SENDING"})

@@ -1,13 +1,10 @@
 package scenarios
 
 import (
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
-	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/verify/scenariocheck"
 )
@@ -67,27 +64,27 @@ func impatientCustomers() runner.Scenario {
 		Title:    "customers send each order five times at once, and cancel it at every moment of its email's life",
 		Proves:   []string{"A1-02", "C-02", "LAB-C1", "LAB-C2", "LAB-C3", "TRAP-C1-1"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
-		Setup:    impatientCustomersSetup,
+		Schedule: impatientCustomersSchedule,
 		Expect:   25 * time.Second,
 	}
 }
 
-func impatientCustomersSetup(runner.Variant, uint64) runner.Setup {
-	s := runner.Setup{
-		Minimums: evidence.Minimums{Confirmed: 500},
-		Checks:   append(runner.EveryEmail(), "cancel-is-honoured", scenariocheck.CancelsMeetSends),
-		System:   runner.FastSystem(),
-		Load:     runner.Load{Baseline: 20, Bookings: 500, PerSecond: 30},
-		Adjust: func(p *runner.Plan, r *rand.Rand) {
-			for i := range p.DuringFaults {
-				p.DuringFaults[i].Sends = 5
-				p.DuringFaults[i].Then = []runner.Step{{After: runner.DrawEarly(r, 200*time.Millisecond), Do: runner.Cancel}, {Do: runner.Ask}}
-			}
-		},
-		Faults: func(*runner.Env) []faults.Fault { return nil },
+func impatientCustomersSchedule(v runner.Variant, seed uint64) runner.Schedule {
+	const name, perSecond = "mono-cancel-races", 30
+	customers := drawCustomers(seed, name, 500, perSecond)
+	r := runner.NewRand(seed, name, "cancellations")
+	for i := range customers {
+		customers[i].Sends = 5
+		customers[i].Then = []runner.Step{{After: runner.DrawEarly(r, 200*time.Millisecond), Do: runner.Cancel}, {Do: runner.Ask}}
 	}
-	s.System.ServiceTime = 30 * time.Millisecond // so that many cancellations meet their email while it is sent
-	return s
+	return runner.Schedule{
+		Seed: seed, Variant: v.Name(), OneSender: true,
+		ServiceTime: runner.Duration(30 * time.Millisecond), // so that many cancellations meet their email while it is sent
+		Baseline:    runner.Baseline{Count: 20, PerSecond: perSecond},
+		Customers:   customers,
+		Minimums:    runner.Minimums{Confirmed: 500, AllDelivered: true},
+		Checks:      []string{scenariocheck.CancelsMeetSends},
+	}
 }
 
 // orderFlood lets orders arrive at twice the rate at which their emails can be sent.
@@ -97,24 +94,23 @@ func orderFlood() runner.Scenario {
 		Title:    "orders arrive faster than their emails can be sent",
 		Proves:   []string{"A1-02", "A1-05"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
-		Setup:    orderFloodSetup,
+		Schedule: orderFloodSchedule,
 		Expect:   40 * time.Second,
 		Alone:    true, // it would delay all others
 	}
 }
 
-func orderFloodSetup(runner.Variant, uint64) runner.Setup {
-	const orders = 2000
-	s := runner.Setup{
-		Minimums: evidence.Minimums{Confirmed: orders},
-		// The last emails wait for all others.
-		Checks: slices.DeleteFunc(runner.EveryEmail(), func(name string) bool { return name == "on-time" }),
-		System: runner.FastSystem(),
-		Load:   runner.Load{Baseline: 20, Bookings: orders, PerSecond: 160},
-		Faults: func(*runner.Env) []faults.Fault { return nil },
+func orderFloodSchedule(v runner.Variant, seed uint64) runner.Schedule {
+	const orders, perSecond = 2000, 160
+	return runner.Schedule{
+		Seed: seed, Variant: v.Name(), OneSender: true,
+		ServiceTime: runner.Duration(100 * time.Millisecond), // eight workers send 80 emails a second
+		Baseline:    runner.Baseline{Count: 20, PerSecond: perSecond},
+		Generated:   &runner.GeneratedCustomers{Count: orders, PerSecond: perSecond},
+		P95Limit:    runner.Duration(time.Minute), // the last emails wait for all others
+		Minimums:    runner.Minimums{Confirmed: orders, AllDelivered: true},
+		Checks:      []string{"untouched-on-time"},
 	}
-	s.System.ServiceTime = 100 * time.Millisecond // eight workers send 80 emails a second
-	return s
 }
 
 // OnMonolith returns the names of the same scenarios on monolithd; without names, of all that run

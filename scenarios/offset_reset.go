@@ -3,8 +3,6 @@ package scenarios
 import (
 	"time"
 
-	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 )
 
@@ -16,26 +14,22 @@ func offsetReset() runner.Scenario {
 		Title:    "Kafka offsets are reset to the beginning: every event comes again",
 		Proves:   []string{"CASE-3", "A2-10", "A2-13", "TRAP-2-3"},
 		Variants: []runner.Variant{runner.AtMostOnce()}, // no duplicate has an excuse here
-		Setup:    offsetResetSetup,
+		Schedule: offsetResetSchedule,
 		Expect:   40 * time.Second,
 	}
 }
 
-func offsetResetSetup(runner.Variant, uint64) runner.Setup {
-	return runner.Setup{
-		Minimums:   evidence.Minimums{Confirmed: 500, Faults: 2},
-		Checks:     append(runner.EveryEmail(), "absorbed"),
-		System:     runner.FastSystem(),
-		Load:       runner.Load{Baseline: 20, Bookings: 520, PerSecond: 30},
-		FaultNames: []string{"rewind", "old-events"},
-		Faults: func(env *runner.Env) []faults.Fault {
-			// Late in the load, so that most emails have been sent, and while some
-			// are still being made.
-			return []faults.Fault{
-				faults.NewRewind(env.Brokers, env.Topic, env.Process("notifyd-1"), 12*time.Second),
-				faults.NewInputs("old-events", 100*time.Millisecond, 20, env.ConfirmLate),
-			}
+func offsetResetSchedule(v runner.Variant, seed uint64) runner.Schedule {
+	return runner.Schedule{
+		Seed: seed, Variant: v.Name(), OneSender: true,
+		Baseline:  runner.Baseline{Count: 20, PerSecond: 30},
+		Generated: &runner.GeneratedCustomers{Count: 520, PerSecond: 30},
+		Faults: []runner.Scheduled{
+			// Late in the load, so that most emails have been sent, and while some are still being made.
+			{Name: "rewind", After: runner.Duration(12 * time.Second)},
+			{Name: "old-events", Times: 20},
 		},
-		Quiesce: 90 * time.Second,
+		Minimums: runner.Minimums{Confirmed: 500, AllDelivered: true},
+		Checks:   []string{"absorbed"},
 	}
 }

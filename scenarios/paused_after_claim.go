@@ -48,11 +48,11 @@ func pausedAfterClaimSetup(runner.Variant, uint64) runner.Setup {
 	s := runner.Setup{
 		Minimums:   evidence.Minimums{Confirmed: 300, Faults: 1},
 		Checks:     append(runner.EveryEmailWithEarlySweeper(), scenariocheck.TakenRowGetsNoDot, scenariocheck.NothingStaysUnknown, scenariocheck.ExactlyOnce),
-		System:     fastRetries(),
+		System:     runner.FastSystem().WithSendDeadline(runner.NotifydDefaults().SendDeadline),
 		Load:       runner.Load{Baseline: 20, Bookings: 2500, PerSecond: runner.TicketRate, UntilFaultsEnd: true},
-		Quiesce:    fastRetriesQuiesce,
 		FaultNames: []string{faults.PausedAfterClaimName},
 	}
+	s.Quiesce = s.System.StuckAfter()
 	s.System.MailServices = 2
 	s.System.CrashPoints = true
 	s.System.PostfixLog = true

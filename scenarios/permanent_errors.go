@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/harness/faults/responses"
 	"mailproof/harness/runner"
 	"mailproof/harness/verify/scenariocheck"
@@ -23,48 +21,40 @@ func permanentErrors() runner.Scenario {
 		Title:    "malformed addresses and permanent errors, alongside temporary ones",
 		Proves:   []string{"AC5", "M6-04", "M6-10", "TRAP-M6-8"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
-		Setup:    permanentErrorsSetup,
+		Schedule: permanentErrorsSchedule,
 		Expect:   25 * time.Second,
 	}
 }
 
-func permanentErrorsSetup(runner.Variant, uint64) runner.Setup {
-	return runner.Setup{
-		Minimums:    evidence.Minimums{Confirmed: 300, Faults: 1},
-		Undelivered: func(p runner.Plan) int { return givenUp(p) },
-		Checks:      append(runner.EveryEmail(), scenariocheck.DeadAtOnce, scenariocheck.StillTried),
-		System:      fastRetries(),
-		Quiesce:     fastRetriesQuiesce,
-		Load:        runner.Load{Baseline: 20, Bookings: 320, PerSecond: 40},
-		Adjust:      addressByResponse,
-		// An email with a temporary error must meet the same server again.
-		FaultsUntilSettled: true,
-		FaultNames:         []string{"refusals"},
-		Faults: func(env *runner.Env) []faults.Fault {
-			return []faults.Fault{refusalsOf(env, responses.OfEmails())}
-		},
+func permanentErrorsSchedule(v runner.Variant, seed uint64) runner.Schedule {
+	const name, perSecond = "permanent-errors", 40
+	s := runner.Schedule{
+		Seed: seed, Variant: v.Name(), OneSender: true,
+		SendDeadline: shippedDeadline(),
+		Baseline:     runner.Baseline{Count: 20, PerSecond: perSecond},
+		Customers:    drawCustomers(seed, name, 320, perSecond),
+		Faults:       []runner.Scheduled{{Name: "refusals"}},
+		Minimums:     runner.Minimums{Confirmed: 300},
+		Checks:       []string{scenariocheck.DeadAtOnce, scenariocheck.StillTried},
 	}
-}
-
-// givenUp counts the emails of a plan that no server will ever take.
-func givenUp(p runner.Plan) (n int) {
-	for _, b := range p.DuringFaults {
-		if f, ok := responses.For(b.Recipient); ok && f.End() == "dead" {
-			n++
+	addressByResponse(s.Customers, runner.NewRand(seed, name, "responses"))
+	for _, b := range s.Customers {
+		if responses.IsGivenUp(b.Recipient) {
+			s.Minimums.DeliveredExcept++
 		}
 	}
-	return n
+	return s
 }
 
-// addressByResponse gives each booking of the faults phase a response, in the order of the seed.
-func addressByResponse(p *runner.Plan, r *rand.Rand) {
+// addressByResponse gives each customer a response, in the order of the seed.
+func addressByResponse(customers []runner.Booking, r *rand.Rand) {
 	var deal []responses.Response
-	for len(deal) < len(p.DuringFaults) {
+	for len(deal) < len(customers) {
 		for _, f := range responses.OfEmails() {
 			deal = slices.Concat(deal, slices.Repeat([]responses.Response{f}, f.Share))
 		}
 	}
-	deal = deal[:len(p.DuringFaults)]
+	deal = deal[:len(customers)]
 	r.Shuffle(len(deal), func(i, j int) { deal[i], deal[j] = deal[j], deal[i] })
 	for i, f := range deal {
 		local := fmt.Sprintf("%s%04d", f.Name, i+1)
@@ -72,6 +62,6 @@ func addressByResponse(p *runner.Plan, r *rand.Rand) {
 		if f.Forms != nil {
 			form = f.Forms[i%len(f.Forms)]
 		}
-		p.DuringFaults[i].Recipient = fmt.Sprintf(form, local)
+		customers[i].Recipient = fmt.Sprintf(form, local)
 	}
 }

@@ -13,11 +13,10 @@ import (
 
 func TestEachBookingHasItsResponseAndSoHasItsAddress(t *testing.T) {
 	t.Parallel()
+	const responseShares = 50
 	s := permanentErrors()
 	draw := func(seed uint64) runner.Plan {
-		p := mustPlan(t, seed, s.Name, s.Sample().Load)
-		s.Sample().Adjust(&p, runner.NewRand(seed, s.Name, "adjust"))
-		return p
+		return runner.Plan{DuringFaults: s.Schedule(s.Variants[0], seed).Customers}
 	}
 	plan := draw(7)
 	require.Equal(t, plan, draw(7))
@@ -41,7 +40,7 @@ func TestEachBookingHasItsResponseAndSoHasItsAddress(t *testing.T) {
 		}
 	}
 	require.Equal(t, responseShares, shares)
-	for _, b := range plan.Baseline {
+	for _, b := range mustPlan(t, 7, s.Name, s.Sample().Load).Baseline {
 		_, ok := responses.For(b.Recipient)
 		require.False(t, ok, b.Recipient)
 	}

@@ -2,8 +2,6 @@ package scenarios
 
 import (
 	"context"
-	"math/rand/v2"
-	"slices"
 	"time"
 
 	"mailproof/fakes/smtp"
@@ -70,28 +68,26 @@ func failoverTime(name, title, fault string, limit time.Duration) runner.Scenari
 		Title:    title,
 		Variants: []runner.Variant{runner.AtMostOnce()},
 		Proves:   []string{"M6-01"},
-		Setup:    func(runner.Variant, uint64) runner.Setup { return failoverTimeSetup(fault, limit) },
-		Expect:   limit + 20*time.Second,
-		Waits:    true,
+		Schedule: func(v runner.Variant, seed uint64) runner.Schedule {
+			return failoverTimeSchedule(v, seed, fault, limit)
+		},
+		Expect: limit + 20*time.Second,
+		Waits:  true,
 	}
 }
 
-func failoverTimeSetup(fault string, limit time.Duration) runner.Setup {
-	s := runner.Setup{
-		Minimums: evidence.Minimums{Confirmed: 7, Faults: 1},
-		Checks:   slices.Concat(runner.EveryEmail(), runner.FailoverChecks(), []string{scenariocheck.FailsOverInTime}),
-		System:   runner.FastSystem(),
-		Load:     runner.Load{Baseline: 3, Bookings: 4, PerSecond: 5},
-		Adjust: func(p *runner.Plan, _ *rand.Rand) {
-			for i := range p.DuringFaults {
-				p.DuringFaults[i].At = runner.Duration(time.Duration(1+2*i)*time.Second + time.Duration(min(i, 1))*limit)
-			}
-		},
-		FaultNames: []string{fault},
-		Faults: func(env *runner.Env) []faults.Fault {
-			return faults.Sequence(evidence.Now, nil, env.Outage(fault, faults.Params{ID: fault, Lasts: limit + 8*time.Second + scenariocheck.FailoverLimit}))
-		},
+func failoverTimeSchedule(v runner.Variant, seed uint64, fault string, limit time.Duration) runner.Schedule {
+	customers := drawCustomers(seed, "failover", 4, 5)
+	for i := range customers {
+		customers[i].At = runner.Duration(time.Duration(1+2*i)*time.Second + time.Duration(min(i, 1))*limit)
 	}
-	s.System.Backup, s.System.SendDeadline, s.System.Lease, s.System.SweepGrace = true, 30*time.Second, 45*time.Second, 5*time.Minute
-	return s
+	return runner.Schedule{
+		Seed: seed, Variant: v.Name(), OneSender: true, Backup: true,
+		SendDeadline: shippedDeadline(),
+		Baseline:     runner.Baseline{Count: 3, PerSecond: 5},
+		Customers:    customers,
+		Faults:       []runner.Scheduled{{Name: fault, Lasts: runner.Duration(limit + 8*time.Second + scenariocheck.FailoverLimit)}},
+		Minimums:     runner.Minimums{Confirmed: 7, AllDelivered: true},
+		Checks:       append(runner.FailoverChecks(), scenariocheck.FailsOverInTime),
+	}
 }

@@ -1,8 +1,6 @@
 package scenarios
 
 import (
-	"time"
-
 	"mailproof/harness/runner"
 )
 
@@ -14,8 +12,8 @@ func reconcileLog() runner.Scenario {
 	s.Title = "the 250 is lost, and what became of the email is read in the server's log"
 	s.Proves = []string{"OB-07"}
 	s.Variants = []runner.Variant{runner.AtMostOnce()}
-	return s.With(func(s *runner.Setup) {
-		s.System.ReconcileEvery = 300 * time.Millisecond
+	return changed(s, func(s *runner.Schedule) {
+		s.Reconcile = runner.ByLog
 		s.Checks = append(s.Checks, "unknown-is-resolved")
 	})
 }

@@ -197,7 +197,7 @@ func (r *recovering) restoreBookings() int {
 	r.play(beforeLoss)
 	r.stop("bookingd-1")
 	lost := r.restore("booking", "bookings")
-	rewind := faults.NewRewind(r.Brokers, r.Parts.Topics.Mail, r.Process("bookingd-1"), 0) // it also starts bookingd
+	rewind := faults.NewRewind(r.Brokers, r.Parts.Topics.Mail, r.Process("bookingd-1")) // it also starts bookingd
 	r.check(rewind.Inject(r.ctx))
 	<-rewind.Done()
 	r.check(rewind.Remove(r.ctx))

@@ -1,12 +1,9 @@
 package scenarios
 
 import (
-	"math/rand/v2"
 	"strings"
 	"time"
 
-	"mailproof/harness/evidence"
-	"mailproof/harness/faults"
 	"mailproof/harness/runner"
 	"mailproof/harness/verify/scenariocheck"
 )
@@ -20,7 +17,7 @@ func smtpRejectsAll(d Draw) runner.Scenario {
 		Title:    "the mail server rejects every email",
 		Proves:   []string{"AC4", "AC8", "M6-04", "M6-10", "M6-15"},
 		Variants: []runner.Variant{runner.AtLeastOnce()},
-		Setup:    smtpRejectsAllSetup,
+		Schedule: smtpRejectsAllSchedule,
 		Expect:   35 * time.Second,
 	}
 	if !d.RealDelays {
@@ -28,35 +25,25 @@ func smtpRejectsAll(d Draw) runner.Scenario {
 	}
 	s.Expect = 8 * time.Minute
 	s.Waits = true
-	return s.With(func(s *runner.Setup) {
-		s.System.RetryDelays = realDelays()
-		s.Quiesce = 10 * time.Minute
+	return changed(s, func(s *runner.Schedule) {
+		for _, delay := range realDelays() {
+			s.RetryDelays = append(s.RetryDelays, runner.Duration(delay))
+		}
 	})
 }
 
-func smtpRejectsAllSetup(runner.Variant, uint64) runner.Setup {
-	return runner.Setup{
-		Minimums:           evidence.Minimums{Confirmed: 300, Faults: 1},
-		Undelivered:        func(p runner.Plan) int { return len(p.Baseline) + len(p.DuringFaults) },
-		Checks:             append(runner.EveryEmail(), "exact-attempts", scenariocheck.NoHotLoop),
-		System:             fastRetries(),
-		Quiesce:            fastRetriesQuiesce,
-		Load:               runner.Load{Bookings: 320, PerSecond: 40},
-		Adjust:             spreadOverDomains,
-		FaultsUntilSettled: true,
-		MeasureCPU:         true,
-		FaultNames:         []string{"refuse-rcpt"},
-		Faults: func(env *runner.Env) []faults.Fault {
-			return []faults.Fault{faults.RefuseRcpt(env.Mail)}
-		},
+func smtpRejectsAllSchedule(v runner.Variant, seed uint64) runner.Schedule {
+	customers := drawCustomers(seed, "smtp-rejects-all", 320, 40)
+	for i, b := range customers {
+		local, _, _ := strings.Cut(b.Recipient, "@")
+		customers[i].Recipient = local + "@" + oneOfManyDomains(i)
 	}
-}
-
-func spreadOverDomains(p *runner.Plan, _ *rand.Rand) {
-	for _, bookings := range [][]runner.Booking{p.Baseline, p.DuringFaults} {
-		for i, b := range bookings {
-			local, _, _ := strings.Cut(b.Recipient, "@")
-			bookings[i].Recipient = local + "@" + oneOfManyDomains(i)
-		}
+	return runner.Schedule{
+		Seed: seed, Variant: v.Name(), OneSender: true,
+		SendDeadline: shippedDeadline(),
+		Customers:    customers,
+		Faults:       []runner.Scheduled{{Name: "refuse-rcpt"}},
+		Minimums:     runner.Minimums{Confirmed: 300, DeliveredExcept: len(customers)},
+		Checks:       []string{"exact-attempts", scenariocheck.NoHotLoop},
 	}
 }

@@ -244,7 +244,7 @@ func (u upgrading) replayed() faults.Outage {
 			replayed := 0
 			err := u.Customer().Operate(ctx, o, func(ctx context.Context, o *evidence.Op) {
 				report, err := u.Parts.Admin.ReplayOne(ctx, "notifyd-1", o.Key, runner.ReplayAttempts)
-				o.Outcome, replayed = outcomeOf(err), replayed+report.Replayed
+				o.Outcome, replayed = runner.OutcomeOf(err), replayed+report.Replayed
 			})
 			text := fmt.Sprintf("%d email that died under release %s was replayed", replayed, u.Variant.Release)
 			return faults.Witness{Text: text, Count: replayed, Keys: []string{o.Key}}, err

@@ -99,7 +99,9 @@ func inASchedule(k Kind) string {
 			has = append(has, words[need])
 		}
 	}
-	if k.Place != nil {
+	if k.Place != nil && k.Make != nil {
+		has = append(has, "`throughout`")
+	} else if k.Place != nil {
 		has = append(has, "lasts throughout")
 	}
 	return strings.Join(has, ", ")

@@ -24,6 +24,7 @@ type Kind struct {
 	// its own customers or campaigns, or if Place does.
 	Make func(Site, Params) Outage
 	// Place builds a fault that is in place from before the first customer until the faults are removed.
+	// If there is a Make too, a schedule chooses.
 	Place func(Site, Params) Fault
 
 	// Group is the schedule in which the search first tries it. Those that are [Alone] share one, and come in turn.
@@ -165,7 +166,7 @@ type Params struct {
 	Share float64
 	// Recipients are addresses whose emails it affects at their first attempt, beside its Share.
 	Recipients []string
-	// Times is how often it kills, pauses or loses an answer; 0 for the fault's own number.
+	// Times is how often it kills, pauses, loses an answer or makes an input; 0 for the fault's own number.
 	Times int
 	// Every: of the answers that fit, one in so many is lost; 0 means each.
 	Every int
@@ -175,6 +176,8 @@ type Params struct {
 	Wait time.Duration
 	// Queue is the one that a fault of a single queue stops; "" means the ticket queue.
 	Queue string
+	// Connections is how many the mail server grants under [ProviderConnections]; 0 means [AtOnce].
+	Connections int
 	// Delay makes a link slow instead of cutting it: each answer is this late.
 	Delay time.Duration
 }

@@ -107,11 +107,23 @@ func ruled(b script.Builder) maker {
 // sender's limit for a reply must be longer.
 const DomainStall = 10 * time.Second
 
+// The addresses whose emails one-domain-stalls is about. Those that begin with StallsAtRcpt get no reply to RCPT.
+const (
+	StalledDomain = "stalled.test"
+	StallsAtRcpt  = "rcpt"
+)
+
 func domainStalls(s Site, p Params) Outage {
-	const domain = "stalled.test"
-	rule := script.On(smtp.StageDot, script.Delay).For(DomainStall).To("*@" + domain).ID(p.ID).Rule()
-	o := (&MailRules{Server: s.Mail, Rules: []script.Rule{rule}, Only: []string{rule.Match.Recipient}}).During(DomainStall)
-	o.Inject = beside(o.Inject, func(ctx context.Context) { s.Users.Book(ctx, p.ID, 40, domain) })
+	const everybody = "*@" + StalledDomain
+	rules := []script.Rule{script.On(smtp.StageDot, script.Delay).For(DomainStall).To(everybody).ID(p.ID).Rule()}
+	stallsAtRcpt := func(to string) bool {
+		return strings.HasPrefix(to, StallsAtRcpt) && strings.HasSuffix(to, "@"+StalledDomain)
+	}
+	if slices.ContainsFunc(s.Recipients(), stallsAtRcpt) {
+		rules = append(rules, script.On(smtp.StageRcpt, script.Hang).To(StallsAtRcpt+everybody).ID(p.ID+".rcpt").Rule())
+	}
+	o := (&MailRules{Server: s.Mail, Rules: rules, Only: []string{everybody}}).During(DomainStall)
+	o.Inject = beside(o.Inject, func(ctx context.Context) { s.Users.Book(ctx, p.ID, 40, StalledDomain) })
 	return o
 }
 
@@ -165,17 +177,27 @@ func cancellationsRepeated(s Site, p Params) Outage {
 	return Outage{Target: "topic " + s.Topic, Inject: func(ctx context.Context) (Witness, error) { return s.RepeatCancellations(ctx, p.ID) }}
 }
 
-// produced hands count events or messages to the brokers.
-func produced(count int, put func(ctx context.Context, n int) error) Outage {
-	n := 0
-	return repeated(Outage{Target: "inputs", Inject: func(ctx context.Context) (Witness, error) {
-		for ; n < count; n++ {
-			if err := put(ctx, n); err != nil {
-				return Witness{}, err
+// inputGap lies between the inputs of a fault with [Params.Times], so that the customers' events stand between them.
+const inputGap = 100 * time.Millisecond
+
+// produces hands events or messages to the brokers: one of each kind at once, or [Params.Times] of them one by one.
+func produces(inputs func(u Users, id string) (kinds int, put func(ctx context.Context, n int) error)) maker {
+	return func(s Site, p Params) Outage {
+		kinds, put := inputs(s.Users, p.ID)
+		count := cmp.Or(p.Times, kinds)
+		n := 0
+		return repeated(Outage{Target: "inputs", Inject: func(ctx context.Context) (Witness, error) {
+			for ; n < count; n++ {
+				if p.Times > 0 && !sleep.For(ctx, inputGap) {
+					return Witness{}, ctx.Err()
+				}
+				if err := put(ctx, n); err != nil {
+					return Witness{}, err
+				}
 			}
-		}
-		return Witness{Text: fmt.Sprintf("the broker accepted %d inputs", count), Count: count}, nil
-	}})
+			return Witness{Text: fmt.Sprintf("the broker accepted %d inputs", count), Count: count}, nil
+		}})
+	}
 }
 
 // repeated injects a fault again until that works, because another fault may have stopped what it needs.

@@ -20,10 +20,14 @@ const (
 
 // Names of faults for which a schedule is treated in a way of its own.
 const (
-	ClockWrongName      = "clock-wrong"
-	Lose250Name         = "lose-250"
-	OrderAnswerLostName = "answer-lost-order"
-	TopologyRemovedName = "rabbitmq-topology-removed"
+	CancelRejectedName   = "cancellation-rejected"
+	ClockWrongName       = "clock-wrong"
+	DeadThenReplayedName = "dead-then-replayed"
+	LoseWebhooksName     = "lose-webhooks"
+	RepliesLateName      = "replies-late"
+	Lose250Name          = "lose-250"
+	OrderAnswerLostName  = "answer-lost-order"
+	TopologyRemovedName  = "rabbitmq-topology-removed"
 )
 
 // Names of the faults that can wait for the send of a ticket.

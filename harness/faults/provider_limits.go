@@ -33,18 +33,14 @@ const (
 	quotaLeft = 10
 )
 
-// ProviderLimit returns one of these faults, which lasts until it is removed.
-func ProviderLimit(name string, server MailServer) Fault {
-	if name == ProviderConnections {
-		limited, _ := server.(connectionLimiter)
-		return connectionLimit{limited}
-	}
-	return limitRules(name, name, server)
-}
-
 // limited is the [Kind.Make] of a limit that is a rule.
 func limited(name string) maker {
 	return func(s Site, p Params) Outage { return limitRules(name, cmp.Or(p.ID, name), s.Mail).During(p.Lasts) }
+}
+
+// limitedThroughout is its [Kind.Place].
+func limitedThroughout(name string) func(Site, Params) Fault {
+	return func(s Site, _ Params) Fault { return limitRules(name, name, s.Mail) }
 }
 
 func limitRules(name, id string, server MailServer) *MailRules {
@@ -69,7 +65,25 @@ type connectionLimiter interface {
 }
 
 // connectionLimit refuses connections with 421 in place of the greeting. Those that exist stay.
-type connectionLimit struct{ server connectionLimiter }
+type connectionLimit struct {
+	server connectionLimiter
+	limit  int
+}
+
+func newConnectionLimit(s Site, p Params) connectionLimit {
+	server, _ := s.Mail.(connectionLimiter)
+	return connectionLimit{server, cmp.Or(p.Connections, AtOnce)}
+}
+
+func connectionsLimited(s Site, p Params) Outage {
+	limit := newConnectionLimit(s, p)
+	return Outage{Target: limit.Target(), Unavailable: limit.Available(), Cleanup: limit.Remove, Inject: func(ctx context.Context) (Witness, error) {
+		if err := errors.Join(limit.Inject(ctx), For(p.Lasts)(ctx), limit.Remove(ctx)); err != nil {
+			return Witness{}, err
+		}
+		return limit.Witness(ctx)
+	}}
+}
 
 func (connectionLimit) Name() string   { return ProviderConnections }
 func (connectionLimit) Target() string { return "smtp server" }
@@ -81,8 +95,15 @@ func (l connectionLimit) Available() error {
 	return nil
 }
 
-func (l connectionLimit) Inject(context.Context) error { l.server.LimitConnections(AtOnce); return nil }
-func (l connectionLimit) Remove(context.Context) error { l.server.LimitConnections(0); return nil }
+func (l connectionLimit) Inject(context.Context) error {
+	l.server.LimitConnections(l.limit)
+	return nil
+}
+
+func (l connectionLimit) Remove(context.Context) error {
+	l.server.LimitConnections(0)
+	return nil
+}
 
 // Witness counts sessions, because a refused connection has no row in the ledger.
 func (l connectionLimit) Witness(context.Context) (Witness, error) {

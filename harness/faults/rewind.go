@@ -26,13 +26,10 @@ type rewound struct {
 	records int64
 }
 
-// NewRewind prepares one rewinding, after a pause.
-func NewRewind(brokers []string, topic string, victim Process, after time.Duration) *Rewind {
+// NewRewind prepares one rewinding.
+func NewRewind(brokers []string, topic string, victim Process) *Rewind {
 	r := &Rewind{brokers: brokers, topic: topic}
 	r.series = newSeries[rewound]("rewind", "topic "+topic, 1, func(ctx context.Context) error {
-		if !sleep.For(ctx, after) {
-			return ctx.Err()
-		}
 		return killAndRestart(ctx, victim, func() error { return r.rewind(context.WithoutCancel(ctx)) })
 	})
 	return r
@@ -134,7 +131,7 @@ func (r *Rewind) Witness(ctx context.Context) (Witness, error) {
 // offsetsReset is [Rewind] as an outage, which ends when the sender runs again.
 func offsetsReset(s Site, _ Params) Outage {
 	return Outage{Target: "topic " + s.Topic, Processes: []string{s.Sender.Name()}, Inject: func(ctx context.Context) (Witness, error) {
-		r := NewRewind(s.Brokers, s.Topic, s.Sender, 0)
+		r := NewRewind(s.Brokers, s.Topic, s.Sender)
 		err := killAndRestart(ctx, s.Sender, func() error { return r.rewind(ctx) })
 		return counted(int(r.Rewound()), "records were to come again"), err
 	}}

@@ -35,8 +35,8 @@ type Site struct {
 	Runbook       Runbook
 	// Unready says which processes are not ready, and why.
 	Unready func() map[string]string
-	// Recipients returns the addresses of the customers who book during the faults.
-	Recipients func() []string
+	// Recipients and Phones return the addresses and the numbers of the customers who book during the faults.
+	Recipients, Phones func() []string
 	// Log and Webhooks tell the system what became of its emails.
 	Log      *ProviderLog
 	Webhooks *Webhooks
@@ -78,12 +78,17 @@ type Users interface {
 	ReplayDead(ctx context.Context) (Witness, error)
 	// ExpiringCampaign submits more marketing than can be sent before it expires.
 	ExpiringCampaign(ctx context.Context, id string) (Witness, error)
-	// MalformedEvents returns how many such events there are, and a function that produces the n-th.
-	MalformedEvents(id string) (count int, put func(ctx context.Context, n int) error)
+	// MalformedEvents returns how many kinds of such events there are, and a function that produces the n-th event.
+	// It takes the kinds in turn.
+	MalformedEvents(id string) (kinds int, put func(ctx context.Context, n int) error)
 	// MalformedMessages is the same for the queues and the topic of mail events.
-	MalformedMessages(id string) (count int, put func(ctx context.Context, n int) error)
-	// OldEvent produces the n-th event that is too old for an email.
-	OldEvent(ctx context.Context, n int) error
+	MalformedMessages(id string) (kinds int, put func(ctx context.Context, n int) error)
+	// OldEvents is the same for events that are too old for an email.
+	OldEvents(id string) (kinds int, put func(ctx context.Context, n int) error)
+	// RejectThenReplay rejects the customers' emails until all are DEAD, and then lets four operators replay them.
+	RejectThenReplay() Fault
+	// LoseWebhooks loses, repeats and forges webhooks, and lets the emails of the first customers bounce.
+	LoseWebhooks() Fault
 }
 
 // The topology of the notification system that faults break.

@@ -160,18 +160,8 @@ func primaryBusy(s Site, p Params) Outage {
 
 // connectionsScarce closes no connection, so it must begin with the run.
 func connectionsScarce(s Site, p Params) Outage {
-	server, ok := s.Mail.(connectionLimiter)
-	if !ok {
-		return Outage{Unavailable: errors.New("only the SMTP server limits connections")}
-	}
-	limit := connectionLimit{server}
-	return Outage{Target: limit.Target(), Cleanup: limit.Remove, Inject: func(ctx context.Context) (Witness, error) {
-		server.LimitConnections(connectionsPerSender * s.Senders)
-		if err := errors.Join(For(p.Lasts)(ctx), limit.Remove(ctx)); err != nil {
-			return Witness{}, err
-		}
-		return limit.Witness(ctx)
-	}}
+	p.Connections = connectionsPerSender * s.Senders
+	return connectionsLimited(s, p)
 }
 
 // rateReached has a witness if the mail server got at least half of the stated rate.

@@ -100,7 +100,7 @@ func (env *Env) Site() faults.Site {
 		Log: env.log, Webhooks: env.Webhooks, Runbook: runbook, Confirmed: env.States.lastConfirmed,
 		SMS: env.SMS, UrgentBehindBacklog: env.urgentBehindBacklog, Unsubscribe: env.unsubscribe, Cancellers: env.cancellers,
 		Desk: env.Parts.Desk, Rand: env.Rand, Record: env.Record, Tokens: env.tokens, MailTopic: mailTopic,
-		Processes: env.Target.Processes(), Unready: env.Unready, Recipients: env.Plan.recipients,
+		Processes: env.Target.Processes(), Unready: env.Unready, Recipients: env.Plan.recipients, Phones: env.Plan.phones,
 		HTTP: env.Variant.HTTP, SendsAgain: env.Variant.Policy != AtMostOnce().Policy,
 		SubmitTwice: env.submitTwice, RepeatCancellations: env.repeatCancellations,
 	}

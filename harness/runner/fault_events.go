@@ -104,8 +104,8 @@ func MalformedMessages(r *rand.Rand) []amqp091.Publishing {
 	}
 }
 
-// ConfirmLate confirms a booking two days late: its email may not be sent any more (A2-13).
-func (env *Env) ConfirmLate(ctx context.Context, n int) (string, error) {
+// confirmLate confirms a booking two days late: its email may not be sent any more (A2-13).
+func (env *Env) confirmLate(ctx context.Context, n int) error {
 	id := fmt.Sprint("old-", n)
 	topics := env.Parts.Topics
 	event := BookingEvent()
@@ -114,7 +114,7 @@ func (env *Env) ConfirmLate(ctx context.Context, n int) (string, error) {
 	event["dedupe_key"] = env.Target.Key(id, 1)
 	event["occurred_at"] = time.Now().Add(-48 * time.Hour)
 	if err := env.Parts.Bookings.Book(ctx, id, "old@customers.test"); err != nil {
-		return "", err
+		return err
 	}
-	return "events", topics.ProduceRecord(ctx, topics.Events, id, encode(event))
+	return topics.ProduceRecord(ctx, topics.Events, id, encode(event))
 }

@@ -66,7 +66,8 @@ type Flooding struct {
 	*faults.Task
 	beside       time.Duration
 	unsent       int  // emails that must be left when the hand-over ends; 0: any
-	SubmitsFirst bool // Inject returns when the hand-over has ended, so customers and faults come after it
+	submitsFirst bool // Inject returns when the hand-over has ended, so customers and faults come after it
+	unstopped    bool // Remove leaves it running
 	accepted     int  // emails, once the hand-over has ended
 }
 
@@ -113,7 +114,7 @@ func (f *Flooding) begin(ctx context.Context, then func(context.Context) error) 
 		}
 		return then(ctx)
 	})
-	if f.SubmitsFirst {
+	if f.submitsFirst {
 		select {
 		case <-submitted:
 		case <-ctx.Done():
@@ -144,6 +145,9 @@ func (f *Flooding) submit(ctx context.Context) error {
 func (f *Flooding) Remove(ctx context.Context) error {
 	err := f.Task.Remove(ctx)
 	defer f.DoneReading()
+	if f.unstopped {
+		return err
+	}
 	for deadline := time.Now().Add(scenariocheck.TicketsLeft); time.Now().Before(deadline); {
 		n, err := f.env.PendingTickets(ctx)
 		drained := err == nil && n == 0

@@ -8,6 +8,7 @@ import (
 	"uuid"
 
 	"mailproof/fakes/script"
+	"mailproof/harness/faults"
 	"mailproof/harness/targets"
 	"mailproof/loadgen"
 )
@@ -103,6 +104,16 @@ func (p Plan) recipients() []string {
 	all := make([]string, len(p.DuringFaults))
 	for i, b := range p.DuringFaults {
 		all[i] = b.Recipient
+	}
+	return all
+}
+
+// phones returns the numbers of those among them who have one.
+func (p Plan) phones() (all []string) {
+	for _, b := range p.DuringFaults {
+		if b.Phone != "" {
+			all = append(all, b.Phone)
+		}
 	}
 	return all
 }
@@ -206,9 +217,6 @@ func DrawUUID(r *rand.Rand) string {
 	return id.String()
 }
 
-// LateReply is longer than the way of a cancellation: outbox, Kafka, bridge.
-const LateReply = 1500 * time.Millisecond
-
 // DrawChanges draws what a customer changes after the confirmation.
 func DrawChanges(r *rand.Rand) (overtaken bool, then []Step) {
 	cancel := Step{After: DrawEarly(r, 3*time.Second), Do: Cancel}
@@ -216,7 +224,7 @@ func DrawChanges(r *rand.Rand) (overtaken bool, then []Step) {
 	switch r.IntN(10) {
 	case 0:
 		// The customer cancels late, so only the tombstone of the early cancellation can stop the email.
-		return true, []Step{{After: Duration(LateReply), Do: Cancel}}
+		return true, []Step{{After: Duration(faults.LateReply), Do: Cancel}}
 	case 1, 2:
 		return false, []Step{cancel, {After: soon, Do: Reopen}}
 	case 3:

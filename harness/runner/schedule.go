@@ -94,7 +94,7 @@ func (s Schedule) problem() error {
 		if err := s.faultProblem(f); err != nil {
 			return err
 		}
-		if err := cmp.Or(s.Faults.nestingProblem(i), s.progressProblem(f), s.queueProblem(f), f.delayProblem(), f.timesProblem(), f.stagesProblem(), f.placementProblem()); err != nil {
+		if err := cmp.Or(s.Faults.nestingProblem(i), s.progressProblem(f), s.queueProblem(f), f.delayProblem(), f.timesProblem(), f.stagesProblem(), f.placementProblem(), f.connectionsProblem()); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i+1, f.Name, err)
 		}
 		if f.When != "" && !slices.Contains(States(s.Monolith), f.When) {

@@ -30,6 +30,31 @@ type Campaign struct {
 	// it, the campaign is stopped after the last customer. It makes 50,000 the default of Marketing. Customers and
 	// faults begin once the campaign is accepted.
 	WholeCampaign bool `json:"whole_campaign,omitempty"`
+
+	// The rest is for a campaign that has neither of these two.
+
+	// MarketingFirst lets customers and faults begin once the campaign is accepted.
+	MarketingFirst bool `json:"marketing_first,omitempty"`
+	// MarketingLasts is how long the campaign goes on at least, once it is accepted.
+	MarketingLasts Duration `json:"marketing_lasts,omitzero"`
+	// MarketingUnstopped leaves the rest of the campaign to be sent after the customers and the faults.
+	MarketingUnstopped bool `json:"marketing_unstopped,omitempty"`
+}
+
+// maxMarketingLasts leaves the upload a minute of the [DefaultFaultTimeout].
+const maxMarketingLasts = DefaultFaultTimeout - time.Minute
+
+// isStopped reports a campaign whose rest is cancelled after the customers and the faults.
+func (c Campaign) isStopped() bool {
+	return c.Marketing > 0 && !c.WholeCampaign && !c.MarketingUnstopped
+}
+
+// flooding returns a campaign that is no [Campaign.WholeCampaign].
+func (c Campaign) flooding(env *Env) *Flooding {
+	f := NewFlooding(env, c.Marketing, c.MarketingLasts.D())
+	f.submitsFirst = c.MarketingFirst
+	f.unstopped = c.MarketingUnstopped
+	return f
 }
 
 // withCampaign gives a flood without a size its 50,000 emails.
@@ -42,7 +67,12 @@ func (s Schedule) withCampaign() Schedule {
 }
 
 func (s Schedule) campaignProblem() error {
+	isTimed := s.MarketingFirst || s.MarketingLasts != 0 || s.MarketingUnstopped
 	switch {
+	case isTimed && (s.Marketing == 0 || s.WholeCampaign || s.BehindMarketing):
+		return errors.New("marketing_first, marketing_lasts and marketing_unstopped need marketing, and exclude whole_campaign and behind_marketing")
+	case s.MarketingLasts < 0 || s.MarketingLasts.D() > maxMarketingLasts:
+		return fmt.Errorf("marketing_lasts is %s, and must be from 0s to %s", s.MarketingLasts.D(), maxMarketingLasts)
 	case s.WholeCampaign && s.Monolith:
 		return errors.New("monolithd takes no marketing, so it has no whole_campaign")
 	case s.WholeCampaign && s.BehindMarketing:
@@ -124,7 +154,7 @@ type campaignToEnd struct {
 // down to about the rate of sending, and no ticket would meet a backlog.
 func newCampaignToEnd(env *Env, s Schedule) *campaignToEnd {
 	c := &campaignToEnd{Flooding: NewFlooding(env, s.Marketing, 0)}
-	c.SubmitsFirst = true
+	c.submitsFirst = true
 	c.timeout = s.campaignTimeout()
 	return c
 }
@@ -283,7 +313,7 @@ func (s Schedule) behindMarketing(setup *Setup) {
 	setup.Faults = func(env *Env) []faults.Fault {
 		all := scheduled(env)
 		flood := NewFullFlood(env, s.Marketing, lasts)
-		flood.SubmitsFirst = true
+		flood.submitsFirst = true
 		all[slices.IndexFunc(all, func(f faults.Fault) bool { return f.Name() == faults.FloodName })] = flood
 		return all
 	}

@@ -31,7 +31,7 @@ func (s Schedule) checks() []string {
 	}
 	addIf(s.slowsMarketing() && s.Marketing < scenariocheck.FloodMails, scenariocheck.RateIsLimited)
 	addIf(s.Faults.Needs(faults.NeedsDesk), "commands-are-true")
-	addIf(s.Marketing > 0 && !s.WholeCampaign, "stop-is-honoured")
+	addIf(s.isStopped(), "stop-is-honoured")
 	for _, f := range s.Faults {
 		k := scheduledKind(f.Name)
 		addIf(k.Check != "", k.Check)

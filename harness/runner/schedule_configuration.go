@@ -1,11 +1,13 @@
 package runner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"mailproof/harness/faults"
 	"mailproof/internal/spelling"
@@ -16,6 +18,12 @@ const (
 	UsualAttempts = 4
 	// maxAttempts is its highest value. Each further attempt repeats the longest delay.
 	maxAttempts = 100
+
+	// The limits of the other fields of a [Configuration].
+	minRetryDelay, maxRetryDelay = time.Second, 10 * time.Minute
+	maxSendDeadline              = 30 * time.Second
+	minSenders, maxSenders       = 2, 4
+	maxServiceTime               = time.Second
 )
 
 // Configuration is the part of a [Schedule] that changes how the services and the mail server work.
@@ -24,6 +32,14 @@ type Configuration struct {
 	Attempts int `json:"attempts,omitempty"`
 	// Settings are names of [Settings].
 	Settings []string `json:"settings,omitempty"`
+	// RetryDelays replace the short ones. They make one more attempt than delays the default of Attempts.
+	RetryDelays []Duration `json:"retry_delays,omitempty"`
+	// SendDeadline lengthens the short one, and with it the lease and the sweeper's grace.
+	SendDeadline Duration `json:"send_deadline,omitzero"`
+	// Senders is the number of processes that send; 0 means two, or one with [Schedule.OneSender].
+	Senders int `json:"senders,omitempty"`
+	// ServiceTime is how long the mail server works on each email.
+	ServiceTime Duration `json:"service_time,omitzero"`
 }
 
 // Setting switches the services to a code path that their defaults do not take.
@@ -70,8 +86,8 @@ func (s Schedule) configurationProblem() error {
 	if isConfigured && (s.WholeCampaign || s.BehindMarketing) {
 		return errors.New("whole_campaign and behind_marketing exclude attempts, shared_addresses and settings, because their checks assume the usual configuration")
 	}
-	if s.Attempts < 0 || s.Attempts > maxAttempts {
-		return fmt.Errorf("attempts is %d, and must be from 1 to %d", s.Attempts, maxAttempts)
+	if err := cmp.Or(s.rangesProblem(), s.overriddenProblem()); err != nil {
+		return err
 	}
 	if s.DefaultSettings && s.Attempts > UsualAttempts {
 		return fmt.Errorf("attempts is %d, and with default_settings must be from 1 to %d", s.Attempts, UsualAttempts)
@@ -96,6 +112,47 @@ func (s Schedule) configurationProblem() error {
 	return nil
 }
 
+func (c Configuration) rangesProblem() error {
+	shortest := FastSystem().SendDeadline
+	switch deadline := c.SendDeadline.D(); {
+	case c.Attempts < 0 || c.Attempts > maxAttempts:
+		return fmt.Errorf("attempts is %d, and must be from 1 to %d", c.Attempts, maxAttempts)
+	case len(c.RetryDelays) >= maxAttempts:
+		return fmt.Errorf("retry_delays has %d entries, and may have %d", len(c.RetryDelays), maxAttempts-1)
+	case deadline != 0 && (deadline < shortest || deadline > maxSendDeadline):
+		return fmt.Errorf("send_deadline is %s, and must be from %s to %s", deadline, shortest, maxSendDeadline)
+	case c.Senders != 0 && (c.Senders < minSenders || c.Senders > maxSenders):
+		return fmt.Errorf(`senders is %d, and must be from %d to %d; for one, there is "one_sender"`, c.Senders, minSenders, maxSenders)
+	case c.ServiceTime < 0 || c.ServiceTime.D() > maxServiceTime:
+		return fmt.Errorf("service_time is %s, and must be from 0s to %s", c.ServiceTime.D(), maxServiceTime)
+	}
+	if !slices.IsSorted(c.RetryDelays) {
+		return errors.New("retry_delays has a delay that is shorter than the one before it")
+	}
+	for _, delay := range c.RetryDelays {
+		if d := delay.D(); d < minRetryDelay || d > maxRetryDelay || d%time.Second != 0 {
+			return fmt.Errorf("retry_delays has %s, and each must be whole seconds from %s to %s", d, minRetryDelay, maxRetryDelay)
+		}
+	}
+	return nil
+}
+
+// overriddenProblem finds a field of the configuration whose value another field or a fault would replace.
+func (s Schedule) overriddenProblem() error {
+	hasTimers := len(s.RetryDelays) > 0 || s.SendDeadline != 0
+	switch {
+	case hasTimers && s.DefaultSettings:
+		return errors.New("default_settings excludes retry_delays and send_deadline")
+	case s.Senders != 0 && s.OneSender:
+		return errors.New("one_sender and senders both say how many processes send: choose one")
+	case s.BehindMarketing && (s.SendDeadline != 0 || s.ServiceTime != 0 || s.Senders != 0):
+		return errors.New("behind_marketing excludes send_deadline, service_time and senders, because it sizes the mail server for its own")
+	case s.SendDeadline != 0 && s.Faults.has(faults.PausedName):
+		return fmt.Errorf("the fault %s excludes send_deadline: it needs a lease of %s", faults.PausedName, shortLease)
+	}
+	return nil
+}
+
 // delayProblem says why the fault cannot have its delay.
 func (f Scheduled) delayProblem() error {
 	if f.Delay != 0 && !FaultNeeds(f.Name, faults.NeedsDelay) {
@@ -105,11 +162,22 @@ func (f Scheduled) delayProblem() error {
 	return nil
 }
 
-// withConfiguration gives the system the schedule's attempts and settings. The checks read the attempts from system too.
+// withConfiguration configures the system. The checks read the attempts and the timers from system too.
 func (c Configuration) withConfiguration(system *System) {
-	if c.Attempts > 0 {
-		system.MaxAttempts = c.Attempts
-		for len(system.RetryDelays) < c.Attempts-1 {
+	system.ServiceTime = c.ServiceTime.D()
+	system.MailServices = cmp.Or(c.Senders, system.MailServices)
+	if c.SendDeadline != 0 {
+		*system = system.WithSendDeadline(c.SendDeadline.D())
+	}
+	if len(c.RetryDelays) > 0 {
+		system.RetryDelays = nil
+		for _, delay := range c.RetryDelays {
+			system.RetryDelays = append(system.RetryDelays, delay.D())
+		}
+	}
+	if attempts := c.attempts(); attempts > 0 {
+		system.MaxAttempts = attempts
+		for len(system.RetryDelays) < attempts-1 {
 			system.RetryDelays = append(system.RetryDelays, slices.Max(system.RetryDelays))
 		}
 		delete(system.Env, "NOTIFYD_MAX_ATTEMPTS") // default_settings has emptied both
@@ -122,8 +190,16 @@ func (c Configuration) withConfiguration(system *System) {
 	}
 }
 
+// attempts is [Configuration.Attempts], or what the retry delays make its default.
+func (c Configuration) attempts() int {
+	if c.Attempts == 0 && len(c.RetryDelays) > 0 {
+		return len(c.RetryDelays) + 1
+	}
+	return c.Attempts
+}
+
 // hasFewAttempts reports that a few kills or lost replies can use up the attempts of an email.
-func (c Configuration) hasFewAttempts() bool { return c.Attempts > 0 && c.Attempts < UsualAttempts }
+func (c Configuration) hasFewAttempts() bool { return c.attempts() > 0 && c.attempts() < UsualAttempts }
 
 // WithOwnAddresses returns the schedule in which no customer has the address of an earlier one.
 func (s Schedule) WithOwnAddresses() Schedule {

@@ -42,6 +42,8 @@ func (s Schedule) customersProblem() error {
 		return errors.New(`customers: count is missing; only with "whole_campaign" or "minimums": {"confirmed": …} can they come until the faults have ended`)
 	case g.Count == 0 && (s.BehindMarketing || s.SharedAddresses || s.Faults.has(faults.Lose250Name)):
 		return errors.New("customers: count is missing, and behind_marketing, shared_addresses and the fault lose-250 need it")
+	case g.Count == 0 && s.Faults.has(faults.DeadThenReplayedName):
+		return errors.New("customers: count is missing, and the fault dead-then-replayed needs it")
 	case g.PerSecond < minCustomerRate || g.PerSecond > maxCustomerRate:
 		return fmt.Errorf("customers: per_second is %g, and must be from %g to %d", g.PerSecond, minCustomerRate, maxCustomerRate)
 	case g.Cancel < 0 || g.Overtake < 0 || g.Cancel+g.Overtake > 1:
@@ -77,7 +79,7 @@ func (g GeneratedCustomers) draw(seed uint64) []Booking {
 		after := DrawEarly(r, cancelWithin)
 		if place < overtaken {
 			customers[i].Overtaken = true
-			after = Duration(LateReply) // so that only the early cancellation can stop the email
+			after = Duration(faults.LateReply) // so that only the early cancellation can stop the email
 		}
 		customers[i].Then = []Step{{After: after, Do: Cancel}}
 	}

@@ -93,7 +93,7 @@ func TestAScheduleThatCannotDoWhatItSaysIsRefused(t *testing.T) {
 		`needs "at_ticket": true`:                `"variant": "idempotent-http", "faults": [{"name": "killed-after-storing"}]`,
 		"choose one":                             `"whole_campaign": true, "behind_marketing": true`,
 		`did you mean "reply-lost"`:              `"faults": [{"name": "lost-reply"}]`,
-		"only in the built-in scenarios":         `"faults": [{"name": "rewind"}]`,
+		"only in the built-in scenarios":         `"faults": [{"name": "data-lost"}]`,
 	} {
 		_, err := scheduleWith(fields)
 		require.ErrorContains(t, err, want)

@@ -19,6 +19,11 @@ type Scheduled struct {
 	After Duration `json:"after"`
 	When  string   `json:"when,omitempty"`
 	Lasts Duration `json:"lasts,omitzero"`
+	// Throughout takes the place of Lasts in a limit of a provider. It is then in place before the first customer, and
+	// until no email is pending or the campaign is stopped.
+	Throughout bool `json:"throughout,omitempty"`
+	// Connections is how many the mail server grants under provider-connections; 0 means [faults.AtOnce].
+	Connections int `json:"connections,omitempty"`
 	// Share of the emails that a fault of the mail server affects; 0 means all.
 	Share float64 `json:"share,omitempty"`
 	// AimedAt are addresses whose emails it affects at their first attempt, beside that share.
@@ -39,7 +44,7 @@ type Scheduled struct {
 	Queue string `json:"queue,omitempty"`
 	// Delay makes a link slow instead of unreachable: each response is this late.
 	Delay Duration `json:"delay,omitzero"`
-	// Times is how often it kills, pauses or loses an answer; 0 for the fault's own number.
+	// Times is how often it kills, pauses, loses an answer or makes an input; 0 for the fault's own number.
 	Times int `json:"times,omitempty"`
 	// Stages are those of an SMTP session at which kill-while-held kills, in this order: see [faults.KillStages].
 	Stages []script.Stage `json:"stages,omitempty"`
@@ -49,6 +54,9 @@ func (f Scheduled) String() string {
 	text := fmt.Sprintf("%s at %.1f s", f.Name, f.After.D().Seconds())
 	if f.While != "" {
 		text = fmt.Sprintf("%s %.1f s into %s", f.Name, f.After.D().Seconds(), f.While)
+	}
+	if f.Throughout {
+		text = f.Name + " throughout"
 	}
 	if f.Progress > 0 {
 		whole := "campaign"
@@ -62,6 +70,9 @@ func (f Scheduled) String() string {
 	}
 	if f.Queue != "" {
 		text += ", queue " + f.Queue
+	}
+	if f.Connections > 0 {
+		text += fmt.Sprintf(", %d connections", f.Connections)
 	}
 	if f.Delay > 0 {
 		text += fmt.Sprintf(", only slow by %.1f s", f.Delay.D().Seconds())

@@ -56,6 +56,8 @@ func (s Schedule) faultProblem(f Scheduled) error {
 		return fmt.Errorf(`the fault %s needs "backup": true`, name)
 	case (s.WholeCampaign || s.BehindMarketing) && name == faults.QuotaReached:
 		return fmt.Errorf("the fault %s cannot run with whole_campaign or behind_marketing, because the campaign would wait for a day", name)
+	case s.Marketing == 0 && name == "marketing-rejected":
+		return fmt.Errorf("the fault %s needs marketing", name)
 	case s.Marketing == 0 && name == faults.QuotaRenews:
 		return fmt.Errorf("the fault %s needs marketing, because only that waits for a quota", name)
 	case s.Faults.has(faults.QuotaReached) && name == faults.QuotaRenews:
@@ -120,12 +122,30 @@ func (f Scheduled) stagesProblem() error {
 }
 
 // lastsThroughout reports a fault that is in place from before the first customer: see [faults.Kind.Place].
-func (f Scheduled) lastsThroughout() bool { return scheduledKind(f.Name).Place != nil }
+func (f Scheduled) lastsThroughout() bool {
+	k := scheduledKind(f.Name)
+	return k.Place != nil && (k.Make == nil || f.Throughout)
+}
 
 func (f Scheduled) placementProblem() error {
 	hasMoment := f.After != 0 || f.When != "" || f.While != "" || f.Progress != 0
-	if f.lastsThroughout() && hasMoment {
+	switch {
+	case f.Throughout && !f.lastsThroughout():
+		return fmt.Errorf("it takes no throughout (%s)", faultReference)
+	case f.Throughout && f.Lasts != 0:
+		return errors.New("throughout and lasts both say when it ends: choose one")
+	case f.lastsThroughout() && hasMoment:
 		return errors.New("it lasts throughout the run, so it takes no after, when, while or progress")
+	}
+	return nil
+}
+
+func (f Scheduled) connectionsProblem() error {
+	switch {
+	case f.Connections != 0 && f.Name != faults.ProviderConnections:
+		return fmt.Errorf("only %s takes connections", faults.ProviderConnections)
+	case f.Connections < 0:
+		return fmt.Errorf("connections is %d, and must be at least 1", f.Connections)
 	}
 	return nil
 }
@@ -175,17 +195,18 @@ func FloodKills() []string {
 
 // scheduled returns the faults of a schedule. Unless they come in turn, each has a sequence of its own, so they overlap.
 func (env *Env) scheduled(s Schedule) (all []faults.Fault) {
+	// The campaign meets these from its first email until it is stopped.
+	for i, f := range s.Faults {
+		if f.lastsThroughout() {
+			all = append(all, scheduledKind(f.Name).Place(env.Site(), s.params(i)))
+		}
+	}
 	var campaign *campaignToEnd
 	if s.WholeCampaign {
 		campaign = newCampaignToEnd(env, s)
 		all = append(all, campaign)
 	} else if s.Marketing > 0 {
-		all = append(all, NewFlooding(env, s.Marketing, 0))
-	}
-	for _, f := range s.Faults {
-		if f.lastsThroughout() {
-			all = append(all, scheduledKind(f.Name).Place(env.Site(), faults.Params{Share: f.Share}))
-		}
+		all = append(all, s.flooding(env))
 	}
 	var aiming sync.Mutex // so that no aimed kill ends a send that another fault holds
 	build := func(i int, f Scheduled) faults.Outage {
@@ -215,7 +236,7 @@ func (s Schedule) params(i int) faults.Params {
 	f := s.Faults[i]
 	p := faults.Params{
 		ID: fmt.Sprintf("%s-%d", f.Name, i+1), Lasts: f.Lasts.D(), Share: f.Share, Recipients: f.AimedAt,
-		Times: f.Times, Stages: f.Stages, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D(),
+		Times: f.Times, Stages: f.Stages, Wait: whenBound, Queue: f.Queue, Delay: f.Delay.D(), Connections: f.Connections,
 	}
 	if s.InTurn {
 		p.Wait = turnWait

@@ -28,12 +28,14 @@ func (s Schedule) withRoomForLimits(system *System) {
 	if s.DefaultSettings {
 		return
 	}
-	if s.Faults.Needs(faults.NeedsLongDeadline) {
+	if s.Faults.Needs(faults.NeedsLongDeadline) && system.SendDeadline < longDeadline {
 		system.Lease += longDeadline - system.SendDeadline
 		system.SendDeadline = longDeadline
 	}
-	if s.Faults.Needs(faults.NeedsOwnRun) && !s.NoSweeper {
-		system.SweepGrace = time.Minute
+	// Late replies hold the workers too, so emails wait for longer than a lost message explains.
+	emailsWait := s.Faults.Needs(faults.NeedsOwnRun) || s.Faults.has(faults.RepliesLateName)
+	if emailsWait && !s.NoSweeper {
+		system.SweepGrace = max(system.SweepGrace, time.Minute)
 	}
 }
 
@@ -44,7 +46,7 @@ func (s Schedule) withRoomForFaults(system *System) {
 		system.SendDeadline = scenariocheck.DrainDeadline
 	}
 	if s.Faults.has(faults.PausedName) {
-		system.MailServices = 2
+		system.MailServices = max(system.MailServices, 2)
 		system.SendDeadline = time.Second
 		system.Lease = shortLease
 		// The paused process keeps its message, so only the sweeper passes the email to the other
@@ -52,6 +54,9 @@ func (s Schedule) withRoomForFaults(system *System) {
 		// broker misses its heartbeats after 10 s. So the sweeper runs early and often.
 		system.SweepEvery = 250 * time.Millisecond
 		system.SweepGrace = 200 * time.Millisecond
+	}
+	if s.Faults.has(faults.LoseWebhooksName) {
+		system.ReconcileEvery = 3 * time.Second // so that webhooks resolve some emails first
 	}
 	if s.Faults.has(faults.ClockWrongName) {
 		system.Clocks = faults.WrongClocks()

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,11 +17,19 @@ type Minimums struct {
 	Injections map[string]int `json:"injections,omitempty"`
 	// AllDelivered fails the run unless each confirmed email arrives, even if a fault explains why one is DEAD.
 	AllDelivered bool `json:"all_delivered,omitempty"`
+	// DeliveredExcept is the same, but so many may stay undelivered.
+	DeliveredExcept int `json:"delivered_except,omitempty"`
 }
 
 func (m Minimums) problem(scheduled FaultList) error {
 	if n := m.Confirmed; n < 0 || n > maxCustomers {
 		return fmt.Errorf("minimums: confirmed is %d, and must be from 1 to %d", n, maxCustomers)
+	}
+	if m.DeliveredExcept < 0 {
+		return fmt.Errorf("minimums: delivered_except is %d, and must be at least 1", m.DeliveredExcept)
+	}
+	if m.DeliveredExcept > 0 && m.AllDelivered {
+		return errors.New("minimums: all_delivered and delivered_except contradict each other: choose one")
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Injections)) {
 		if !scheduled.has(name) {
@@ -40,6 +49,9 @@ func (m Minimums) apply(setup *Setup) {
 	if m.AllDelivered {
 		setup.Undelivered = nil
 	}
+	if m.DeliveredExcept > 0 {
+		setup.Undelivered = func(Plan) int { return m.DeliveredExcept }
+	}
 }
 
 // mayRemoveDeadLetters reports that an email may be DEAD, or leave that state: the system then removes its dead letter
@@ -48,5 +60,8 @@ func (s Schedule) mayRemoveDeadLetters() bool {
 	hasSteps := slices.ContainsFunc(s.Customers, func(b Booking) bool { return len(b.Then) > 0 })
 	drawsSteps := s.Generated != nil && s.Generated.Cancel+s.Generated.Overtake > 0
 	cancels := hasSteps || drawsSteps || len(s.Notifications) > 0 || s.Marketing > 0 || s.Faults.has(faults.CustomersCancelName)
-	return !s.Minimums.AllDelivered || cancels || s.Faults.Needs(faults.NeedsDead|faults.NeedsDesk)
+	// A worker that is interrupted after a dead letter leaves a second one. Refusals alone interrupt none.
+	interrupts := slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return !f.lastsThroughout() })
+	mayRepeat := !s.Minimums.AllDelivered && (s.Minimums.DeliveredExcept == 0 || interrupts)
+	return mayRepeat || cancels || s.Faults.Needs(faults.NeedsDead|faults.NeedsDesk)
 }

@@ -167,7 +167,7 @@ func (s Schedule) withOwnMessages(setup *Setup) {
 		setup.relayWait = verify.RelayWait
 	}
 	if (s.Faults.has(FaultBacklog) || s.Faults.has("sms-fails")) && !s.NoSweeper && !s.DefaultSettings {
-		system.SweepGrace = time.Minute // the sweeper cannot know how long a backlog or the pause after a 503 lasts
+		system.SweepGrace = max(system.SweepGrace, time.Minute) // the sweeper cannot know how long a backlog or the pause after a 503 lasts
 	}
 	// As for tickets, which of them a fault may keep from their recipients is for the other checks.
 	setup.Undelivered = func(Plan) int {

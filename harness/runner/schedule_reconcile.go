@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -66,7 +67,8 @@ func (r Reconcile) Apply(setup *Setup) {
 		return
 	}
 	system := &setup.System
-	system.ReconcileEvery, system.APILog = 500*time.Millisecond, r == ByLog
+	system.ReconcileEvery = cmp.Or(system.ReconcileEvery, 500*time.Millisecond)
+	system.APILog = r == ByLog
 	// The fakes end a session with its connection, and their log is 1.5 s late. So absence can be proven within a run.
 	for _, service := range []string{"NOTIFYD_", "MONOLITHD_"} {
 		system.Env[service+"SERVER_SESSION"], system.Env[service+"PROVIDER_PROCESSING"] = "1s", "2s"

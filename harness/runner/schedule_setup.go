@@ -25,6 +25,7 @@ func (s Schedule) MustSetup() Setup {
 // setup translates a schedule that has its campaign and its customers.
 func (s Schedule) setup() Setup {
 	system := s.system()
+	limitedThroughout := slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return f.Throughout })
 	setup := Setup{
 		Seed:     s.Seed,
 		Minimums: evidence.Minimums{Confirmed: 1, Faults: len(s.Faults)},
@@ -33,19 +34,26 @@ func (s Schedule) setup() Setup {
 		Checks:             s.checks(),
 		Adjust:             s.plan,
 		Quiesce:            90 * time.Second,
-		FaultsUntilSettled: s.Faults.Needs(faults.NeedsSettling),
+		FaultsUntilSettled: s.Faults.Needs(faults.NeedsSettling) || (limitedThroughout && !s.isStopped()),
 		MeasureCPU:         slices.Contains(s.Checks, scenariocheck.IdleWhileRefused) || slices.Contains(s.Checks, scenariocheck.NoHotLoop),
 		p95Limit:           s.p95Limit(),
 	}
-	if s.DefaultSettings {
+	if s.SendDeadline != 0 {
+		setup.Quiesce = max(setup.Quiesce, system.StuckAfter())
+	}
+	if s.DefaultSettings || len(s.RetryDelays) > 0 {
 		// An email counts as stalled after twice the longest retry delay.
 		setup.Quiesce += 2 * slices.Max(system.RetryDelays)
-	} else if s.WholeCampaign {
-		system.SweepGrace = time.Minute
+	}
+	if slices.Contains(s.Checks, "backlog-present") {
+		setup.MarketingWaiting = scenariocheck.FloodMails
+	}
+	if s.WholeCampaign && !s.DefaultSettings {
+		system.SweepGrace = max(system.SweepGrace, time.Minute)
 	} else if s.slowsMarketing() {
 		// Marketing waits for its rate limit, and the sweeper cannot know for how long.
 		if !s.NoSweeper {
-			system.SweepGrace = time.Minute
+			system.SweepGrace = max(system.SweepGrace, time.Minute)
 		}
 		system.Env["NOTIFYD_MARKETING_RATE"] = "200"
 		if s.Marketing < scenariocheck.FloodMails {
@@ -93,7 +101,6 @@ func (s Schedule) system() (system System) {
 	default:
 		system = NotifydDefaults()
 	}
-	system.ServiceTime = 0
 	system.Proxies = s.breaksAServer() || s.Faults.Needs(faults.NeedsProxies)
 	system.WatchReadiness = s.InTurn
 	system.Backup = s.Backup
@@ -121,7 +128,8 @@ func (s Schedule) system() (system System) {
 func (s Schedule) breaksAServer() bool {
 	return slices.ContainsFunc(s.Faults, func(f Scheduled) bool {
 		kind := scheduledKind(f.Name)
-		if s.InTurn && actsOnServerItself(kind) {
+		usesTrigger := f.Name == faults.CancelRejectedName
+		if usesTrigger || (s.InTurn && actsOnServerItself(kind)) {
 			return false
 		}
 		return kind.Breaks(evidence.Postgres) || kind.Breaks(evidence.RabbitMQ) || kind.Breaks(evidence.Kafka)

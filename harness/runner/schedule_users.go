@@ -55,7 +55,7 @@ func (u users) MalformedEvents(id string) (int, func(context.Context, int) error
 	topics := u.Parts.Topics
 	records := MalformedRecords(u.Rand(id), BookingEvent())
 	return len(records), func(ctx context.Context, n int) error {
-		return topics.ProduceRecord(ctx, topics.Events, fmt.Sprint(n), records[n])
+		return topics.ProduceRecord(ctx, topics.Events, fmt.Sprint(n), records[n%len(records)])
 	}
 }
 
@@ -64,17 +64,19 @@ func (u users) MalformedMessages(id string) (int, func(context.Context, int) err
 	r := u.Rand(id)
 	messages := MalformedMessages(r)
 	events := MalformedRecords(r, MailEvent())
-	return len(messages) + len(events), func(ctx context.Context, n int) error {
-		if n < len(messages) {
-			return u.Parts.Queues.PublishMalformed(ctx, messages[n])
+	return 2 * max(len(messages), len(events)), func(ctx context.Context, n int) error {
+		i := n / 2
+		if n%2 == 0 {
+			return u.Parts.Queues.PublishMalformed(ctx, messages[i%len(messages)])
 		}
-		return topics.ProduceRecord(ctx, topics.Mail, fmt.Sprint(n), events[n-len(messages)])
+		event := events[i%len(events)]
+		return topics.ProduceRecord(ctx, topics.Mail, event, event)
 	}
 }
 
-func (u users) OldEvent(ctx context.Context, n int) error {
-	_, err := u.ConfirmLate(ctx, n)
-	return err
+func (u users) OldEvents(string) (int, func(context.Context, int) error) {
+	const usualCount = 5
+	return usualCount, u.confirmLate
 }
 
 // ReplayDead lets a slow operator replay the DEAD emails, while a fast one does the same again and again.

@@ -39,7 +39,7 @@ func (s Schedule) Warnings() []string {
 }
 
 func (s Schedule) faultWarnings(f Scheduled, zeroShare bool) (all []string) {
-	takesDuration := FaultNeeds(f.Name, faults.NeedsDuration) && !f.AtTicket
+	takesDuration := FaultNeeds(f.Name, faults.NeedsDuration) && !f.AtTicket && !f.Throughout
 	takesShare := FaultNeeds(f.Name, faults.NeedsShare) && !f.AtTicket
 	if f.Lasts > 0 && !takesDuration {
 		all = append(all, "lasts is ignored, because this fault takes no duration")

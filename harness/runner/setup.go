@@ -151,6 +151,18 @@ func FastSystem() System {
 	}
 }
 
+// WithSendDeadline returns the system with a longer deadline, so that a slow send on full cores does not fail. The
+// lease keeps its margin, and the sweeper's grace grows with the deadline, which keeps the prefetch.
+func (s System) WithSendDeadline(deadline time.Duration) System {
+	s.Lease = deadline + max(s.Lease-s.SendDeadline, deadline/2)
+	s.SweepGrace = s.SweepGrace / s.SendDeadline * deadline
+	s.SendDeadline = deadline
+	return s
+}
+
+// StuckAfter outlasts the sweeper's grace and a lease. A shorter [Setup.Quiesce] leaves a run with a stuck email undecided.
+func (s System) StuckAfter() time.Duration { return s.SweepGrace + s.Lease }
+
 // ticketPrefetch returns a prefetch at which each email is claimed within the sweeper's grace,
 // even if every send takes its whole deadline. One deadline is left as a margin. 0 means the
 // system's default, also for a sweeper that is early on purpose.

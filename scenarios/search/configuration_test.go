@@ -137,3 +137,18 @@ func TestASmallerScheduleDropsTheDemandsThatItCouldNotMeet(t *testing.T) {
 		require.Equal(t, 9, c.Attempts)
 	}
 }
+
+func TestShrinkingTriesNoScheduleThatCannotRun(t *testing.T) {
+	t.Parallel()
+	s := runner.Schedule{
+		Variant: "at-most-once", Marketing: 5000, MarketingFirst: true, Senders: 3,
+		Customers: []runner.Booking{{ID: "a", Recipient: "anna@customers.test"}, {ID: "b", Recipient: "bob@customers.test"}},
+		Faults:    []runner.Scheduled{{Name: faults.QuotaRenews}},
+	}
+	smaller := candidates(&Found{Result: found(verify.Fail, "nothing-lost"), Schedule: s})
+	require.NotEmpty(t, smaller)
+	for _, c := range smaller {
+		_, err := c.Scenario("schedule")
+		require.NoError(t, err)
+	}
+}

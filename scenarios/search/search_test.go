@@ -207,6 +207,7 @@ func TestShrinkingAimsTheFaultAtOneCustomer(t *testing.T) {
 	}}
 	const second = runner.Duration(time.Second)
 	last, err := s.Shrink(t.Context(), &Found{Result: lost, Schedule: runner.Schedule{
+		Variant:   "at-least-once",
 		Customers: []runner.Booking{{ID: "b1", At: 4 * second}, {ID: "b2", At: 5 * second}},
 		Faults:    []runner.Scheduled{{Name: "reply-lost", After: 3 * second, When: "SENDING", Share: 0.3}},
 	}}, time.Minute, func(string) {})
@@ -376,7 +377,7 @@ func TestAFlakyScheduleIsNotAccepted(t *testing.T) {
 		}
 		return found(verify.Fail, "nothing-lost"), nil
 	}}
-	first := &Found{Schedule: runner.Schedule{Faults: []runner.Scheduled{{Name: "reply-lost"}}}, Result: found(verify.Fail, "nothing-lost")}
+	first := &Found{Schedule: runner.Schedule{Variant: "at-least-once", Faults: []runner.Scheduled{{Name: "reply-lost"}}}, Result: found(verify.Fail, "nothing-lost")}
 	last, err := s.Shrink(t.Context(), first, time.Minute, func(string) {})
 	require.NoError(t, err)
 	require.Len(t, last.Schedule.Faults, 1)
@@ -450,7 +451,7 @@ func TestTheScheduleThatFailsMostReliablyIsReported(t *testing.T) {
 			}
 			return summary.Scenario{Verdict: verify.Pass}, nil
 		}}
-		original := runner.Schedule{Faults: []runner.Scheduled{{Name: "reply-lost"}}}
+		original := runner.Schedule{Variant: "at-least-once", Faults: []runner.Scheduled{{Name: "reply-lost"}}}
 		got, err := s.Shrink(t.Context(), &Found{Schedule: original, Result: found(verify.Fail, "on-time"), Failed: 1, Runs: 1}, time.Hour, func(string) {})
 		require.NoError(t, err)
 		require.Equal(t, []int{c.faults, c.failed, c.runs}, []int{len(got.Schedule.Faults), got.Failed, got.Runs}, name)

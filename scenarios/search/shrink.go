@@ -60,10 +60,7 @@ func candidates(f *Found) (all []runner.Schedule) {
 	}
 	for _, smaller := range []int{0, smallFlood} {
 		if s.Marketing > smaller && !s.WholeCampaign { // whose faults and customers depend on its length
-			with(func(c *runner.Schedule) {
-				c.Marketing = smaller
-				c.BehindMarketing = false
-			})
+			with(func(c *runner.Schedule) { c.Campaign = runner.Campaign{Marketing: smaller} })
 		}
 	}
 	if s.Reconcile != "" && !slices.ContainsFunc(s.Faults, func(f runner.Scheduled) bool { return runner.FaultNeeds(f.Name, faults.NeedsReports) }) {
@@ -126,7 +123,10 @@ func candidates(f *Found) (all []runner.Schedule) {
 			c.Customers[i] = b
 		})
 	}
-	return all
+	return slices.DeleteFunc(all, func(c runner.Schedule) bool {
+		_, err := c.Scenario("schedule")
+		return err != nil // a fault needs what it leaves out
+	})
 }
 
 // withoutDemands returns the schedule without the minimums and further checks that a smaller one could not meet.
@@ -148,6 +148,7 @@ const soonest = runner.Duration(200 * time.Millisecond)
 func aimedAt(b runner.Booking, s runner.Schedule) runner.Schedule {
 	b.At = soonest
 	s.Customers, s.Faults, s.OneSender = []runner.Booking{b}, slices.Clone(s.Faults), true
+	s.Senders = 0
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		if f.Share = 0; f.While == "" { // one inside another must still come after the customer

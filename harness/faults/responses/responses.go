@@ -3,6 +3,7 @@
 package responses
 
 import (
+	"slices"
 	"strings"
 
 	"mailproof/fakes/script"
@@ -94,4 +95,27 @@ func For(recipient string) (Response, bool) {
 		}
 	}
 	return Response{}, false
+}
+
+// Among returns the responses with whose name one of the recipients begins.
+func Among(all []Response, recipients []string) []Response {
+	return slices.DeleteFunc(slices.Clone(all), func(f Response) bool {
+		return !slices.ContainsFunc(recipients, func(to string) bool { return strings.HasPrefix(to, f.Name) })
+	})
+}
+
+// Rules returns the rules of the responses that are no acceptance.
+func Rules(all []Response) (rules []script.Rule) {
+	for _, f := range all {
+		if f.Code != 0 {
+			rules = append(rules, f.Rule())
+		}
+	}
+	return rules
+}
+
+// IsGivenUp reports a recipient whose message no provider will ever take.
+func IsGivenUp(recipient string) bool {
+	f, ok := For(recipient)
+	return ok && f.End() == "dead"
 }

@@ -2,7 +2,9 @@ package scenariocheck
 
 import (
 	"fmt"
+	"slices"
 
+	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
 )
 
@@ -33,6 +35,10 @@ func checkMalformedEvents(e *verify.Evidence, r *verify.Report) {
 		}
 	}
 	if deadLetters := len(e.Final.DLQ); deadLetters != messages {
-		wrongCount(e, r, "malformed-events", deadLetters, messages, fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
+		step := "malformed-messages"
+		if !slices.ContainsFunc(e.Faults, func(f evidence.Fault) bool { return f.Name == step }) {
+			step = "malformed-events" // in a saved run, that fault makes the messages too
+		}
+		wrongCount(e, r, step, deadLetters, messages, fmt.Sprintf("%d malformed messages left %d dead letters", messages, deadLetters))
 	}
 }

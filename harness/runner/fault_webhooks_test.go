@@ -1,4 +1,4 @@
-package scenarios
+package runner
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"mailproof/harness/evidence"
-	"mailproof/harness/runner"
+	"mailproof/harness/faults"
 	"mailproof/harness/targets"
 	"mailproof/harness/verify"
 )
@@ -34,7 +34,7 @@ func TestABounceThatIsNeverReportedFails(t *testing.T) {
 	}{
 		"told at once": {told: func(time.Duration) (string, error) { return "bounced", nil }},
 		"told in the end": {told: func(d time.Duration) (string, error) {
-			return map[bool]string{true: "bounced", false: "sent"}[d > reportBound/2], nil
+			return map[bool]string{true: "bounced", false: "sent"}[d > ReportBound/2], nil
 		}},
 		"never told":        {told: func(time.Duration) (string, error) { return "sent", nil }, finds: 2},
 		"nobody can say so": {told: func(time.Duration) (string, error) { return "", errors.New("refused") }, fails: true},
@@ -42,12 +42,12 @@ func TestABounceThatIsNeverReportedFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				var own runner.Findings
+				var own Findings
 				began := time.Now()
 				who := teller{told: func() (string, error) { return c.told(time.Since(began)) }}
 				h := &hooking{
-					env:  &runner.Env{Target: who, Parts: targets.Parts{Customer: who}, Missed: func(m runner.MissedLimit) { own.Missed = append(own.Missed, m) }},
-					back: []runner.Booking{{ID: "b1", Recipient: "a@x.test"}, {ID: "b2", Recipient: "b@x.test"}},
+					env:  &Env{Target: who, Parts: targets.Parts{Customer: who}, Missed: func(m MissedLimit) { own.Missed = append(own.Missed, m) }},
+					back: []Booking{{ID: "b1", Recipient: "a@x.test"}, {ID: "b2", Recipient: "b@x.test"}},
 				}
 				keys, err := h.awaitReported(t.Context())
 				require.Equal(t, c.fails, err != nil)
@@ -56,7 +56,7 @@ func TestABounceThatIsNeverReportedFails(t *testing.T) {
 					return
 				}
 				require.Equal(t, []string{"ticket:b1", "ticket:b2"}, keys)
-				evidence := &evidence.History{Final: &evidence.Final{}, Faults: []evidence.Fault{{Name: faultWebhooks, Keys: keys}}}
+				evidence := &evidence.History{Final: &evidence.Final{}, Faults: []evidence.Fault{{Name: faults.LoseWebhooksName, Keys: keys}}}
 				for _, f := range own.WithVerdicts(verify.NewEvidence(evidence, verify.DefaultColumns())) {
 					require.Equal(t, verify.Fail, f.Verdict)
 					require.Contains(t, f.Text, `still reports "sent"`)
