@@ -109,7 +109,7 @@ func cancellationsClause(variants ...summary.Scenario) Clause {
 	}
 	return Clause{
 		Name: "cancellations reordered", Faults: number(overtaken.Confirmed) + " before the confirmation",
-		Copies: copies(overtaken) + "; " + number(all.CancelledButSent) + " cancelled in time but sent",
+		Copies: copies(overtaken) + "; " + number(all.CancelledButSent) + " sent although cancelled in time",
 		Met:    overtaken.Confirmed > 0 && overtaken.Delivered == 0 && all.CancelledButSent == 0,
 	}
 }
@@ -149,11 +149,11 @@ func BelowClauses(s summary.Run) []string {
 		sentences = append(sentences, notTried(s.Search)...)
 	}
 	if total := grandTotal(others); total.Confirmed > 0 {
-		sentences = append(sentences, "Under these faults, of which some reject emails for good:"+outcomesSentence(total))
+		sentences = append(sentences, "In the further variants and the decided schedules, some of which reject emails for good:"+outcomesSentence(total))
 	}
 	if n := provoked(grandTotal(s)) - provoked(combined); n > 0 {
 		sentences = append(sentences, "Provoked on purpose: "+quantity(n, "duplicate", "duplicates")+
-			" under at-least-once without evidence, which sends an email again if its outcome is unknown.")
+			" under at-least-once without evidence of the first copy, which sends an email again if its outcome is unknown.")
 	}
 	return append(sentences, UserTemplatesNote(s)...)
 }

@@ -53,6 +53,9 @@ func SearchLine(s *summary.Search) string {
 	if n := len(s.Repeated); n > 0 {
 		words = append(words, fmt.Sprintf("%d ran again alone", n))
 	}
+	if s.Idle > 0 {
+		words = append(words, fmt.Sprintf("in %d, a fault met no email", s.Idle))
+	}
 	if s.Reason != "" {
 		words = append(words, oneLine(s.Reason))
 	}

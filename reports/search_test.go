@@ -45,6 +45,12 @@ func TestEachReportHasTheSearchAndBothRunsAndOpensWithItsFindings(t *testing.T) 
 	require.Equal(t, first.Findings, saved.Scenarios[0].First.Findings)
 }
 
+func TestTheSearchLineCountsTheSchedulesInWhichAFaultMetNoEmail(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, SearchLine(&summary.Search{Schedules: 9, Idle: 2}), "; in 2, a fault met no email")
+	require.NotContains(t, SearchLine(&summary.Search{Schedules: 9}), "no email")
+}
+
 func TestTheConclusionNamesTheFewKindsOfFaultThatWereNotTried(t *testing.T) {
 	t.Parallel()
 	last := func(verdict verify.Verdict, notTried ...string) string {

@@ -48,7 +48,7 @@ func TestLastScreenBeginsWithEachClauseOfTheOrderAndSaysEachFigureOnce(t *testin
 	require.Regexp(t, `^✓ workers killed +3 kills: 131 copies of 131 emails
 ✓ the 250 dropped +123 lost replies: 122 copies of 122 emails
 ✓ the idempotent API +3 kills, 123 lost replies: 300 copies of 300 emails
-✓ cancellations reordered +82 before the confirmation: 0 copies; 0 cancelled in time but sent
+✓ cancellations reordered +82 before the confirmation: 0 copies; 0 sent although cancelled in time
 ✓ the flood +50,000 marketing emails: 50,000 copies; .*p95 700 ms, limit 5 s
 `, shown)
 	require.Equal(t, 1, strings.Count(shown, "700 ms"))
@@ -66,9 +66,9 @@ func TestAClauseThatWasNotMetIsMarked(t *testing.T) {
 			sc.Hits.LostReply.Confirmed++
 			sc.Hits.LostReply.Lost++
 		},
-		`✗ cancellations reordered .*1 copy;`:                        func(sc *summary.Scenario) { sc.Hits.Overtaking.Delivered = 1 },
-		`✗ cancellations reordered .*; 1 cancelled in time but sent`: func(sc *summary.Scenario) { sc.Outcomes.CancelledButSent = 1 },
-		`✗ the flood .*p95 6 s`:                                      func(sc *summary.Scenario) { sc.P95.P95 = 6000 },
+		`✗ cancellations reordered .*1 copy;`:                             func(sc *summary.Scenario) { sc.Hits.Overtaking.Delivered = 1 },
+		`✗ cancellations reordered .*; 1 sent although cancelled in time`: func(sc *summary.Scenario) { sc.Outcomes.CancelledButSent = 1 },
+		`✗ the flood .*p95 6 s`:                                           func(sc *summary.Scenario) { sc.P95.P95 = 6000 },
 	} {
 		sum := makeChaosRun(t)
 		spoil(&sum.Scenarios[0])

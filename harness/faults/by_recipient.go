@@ -48,7 +48,7 @@ func repliesLate(s Site, _ Params) Fault {
 	rules := []script.Rule{
 		script.On(smtp.StageDot, script.Delay).For(LateReply).To(AcceptedLate + "*").ID("accepted-late").Rule(),
 		script.On(smtp.StageRcpt, script.Delay).For(LateReply).To(RejectedLate + "*").First(1).ID("rejected-late").Rule(),
-		script.On(smtp.StageDot, script.Reply).Code(451).To(RejectedLate + "*").First(1).ID("rejected").Rule(),
+		script.On(smtp.StageDot, script.Reply).Code(451).To(RejectedLate + "*").First(1).ID("rejected-at-dot").Rule(),
 	}
 	return &MailRules{Title: RepliesLateName, Server: s.Mail, Rules: rules}
 }

@@ -33,6 +33,23 @@ func TestRefusalsHaveRulesOnlyForTheRecipientsOfTheRun(t *testing.T) {
 	require.Equal(t, []string{"+9995"}, ruleIDs(smsRefusals(site, Params{})))
 }
 
+func TestFaultsForChosenRecipientsShareNoRuleID(t *testing.T) {
+	t.Parallel()
+	everybody := func() []string { return responses.Prefixes(append(responses.OfEmails(), responses.OfSMS()...)) }
+	site := Site{Recipients: everybody, Phones: everybody, SendsAgain: true}
+	owners := map[string]string{}
+	for _, k := range Catalogue() {
+		if k.Prefixes == nil {
+			continue
+		}
+		for _, id := range ruleIDs(k.Place(site, Params{})) {
+			require.Empty(t, owners[id], "%s has the rule %s too", k.Name, id)
+			owners[id] = k.Name
+		}
+	}
+	require.Greater(t, len(owners), 10)
+}
+
 func TestInputsComeAtOnceOrOneByOne(t *testing.T) {
 	t.Parallel()
 	for times, want := range map[int][]time.Duration{

@@ -26,6 +26,9 @@ type Kind struct {
 	// Place builds a fault that is in place from before the first customer until the faults are removed.
 	// If there is a Make too, a schedule chooses.
 	Place func(Site, Params) Fault
+	// Prefixes are for a fault that chooses its messages by their recipients. For each list, a customer's address or
+	// number must begin with one of its entries.
+	Prefixes [][]string
 
 	// Group is the schedule in which the search first tries it. Those that are [Alone] share one, and come in turn.
 	Group Group

@@ -97,6 +97,9 @@ func (s Schedule) problem() error {
 		if err := cmp.Or(s.Faults.nestingProblem(i), s.progressProblem(f), s.queueProblem(f), f.delayProblem(), f.timesProblem(), f.stagesProblem(), f.placementProblem(), f.connectionsProblem()); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i+1, f.Name, err)
 		}
+		if f.lastsThroughout() && slices.ContainsFunc(s.Faults[:i], func(earlier Scheduled) bool { return earlier.Name == f.Name && earlier.lastsThroughout() }) {
+			return fmt.Errorf("fault %d (%s): it lasts throughout the run, so list it once", i+1, f.Name)
+		}
 		if f.When != "" && !slices.Contains(States(s.Monolith), f.When) {
 			return fmt.Errorf("no email is ever %q; there are %s", f.When, strings.Join(States(s.Monolith), ", "))
 		}

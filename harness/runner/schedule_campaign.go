@@ -69,8 +69,10 @@ func (s Schedule) withCampaign() Schedule {
 func (s Schedule) campaignProblem() error {
 	isTimed := s.MarketingFirst || s.MarketingLasts != 0 || s.MarketingUnstopped
 	switch {
-	case isTimed && (s.Marketing == 0 || s.WholeCampaign || s.BehindMarketing):
-		return errors.New("marketing_first, marketing_lasts and marketing_unstopped need marketing, and exclude whole_campaign and behind_marketing")
+	case isTimed && (s.WholeCampaign || s.BehindMarketing):
+		return errors.New("marketing_first, marketing_lasts and marketing_unstopped exclude whole_campaign and behind_marketing, which say that themselves")
+	case isTimed && s.Marketing == 0:
+		return errors.New("marketing_first, marketing_lasts and marketing_unstopped need marketing, the size of the campaign")
 	case s.MarketingLasts < 0 || s.MarketingLasts.D() > maxMarketingLasts:
 		return fmt.Errorf("marketing_lasts is %s, and must be from 0s to %s", s.MarketingLasts.D(), maxMarketingLasts)
 	case s.WholeCampaign && s.Monolith:

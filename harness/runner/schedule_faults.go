@@ -47,7 +47,7 @@ func (s Schedule) faultProblem(f Scheduled) error {
 	case !slices.Contains(all, name):
 		return fmt.Errorf("the fault %s needs the pipeline, and this schedule runs on monolithd", name)
 	case !s.Allows(name):
-		return fmt.Errorf("the mail server of variant %s does not have the fault %s", s.Variant, name)
+		return fmt.Errorf("the mail server of variant %s does not have the fault %s; the variants that end with -http have a mail API, and the others SMTP", s.Variant, name)
 	case s.NoSweeper && k.Needs&faults.NeedsDesk != 0:
 		return fmt.Errorf("the fault %s cannot run with no_sweeper: a command that is interrupted leaves its email to the sweeper", name)
 	case s.NoSweeper && s.losesMessages(f):

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 
 	"mailproof/internal/jsonc"
@@ -64,7 +66,7 @@ func (c *fieldChecker) fields(object jsonc.Value, known map[string]reflect.Type)
 			if meant := spelling.Nearest(name, maps.Keys(known)); meant != "" {
 				return c.atLineOf(field, fmt.Errorf("no field is called %q; did you mean %q?", field.Name, meant))
 			}
-			c.warn(field, fmt.Errorf("the field %q is unknown in this place, and is ignored%s", field.Name, spelling.Suggest(name, maps.Keys(known))))
+			c.warn(field, fmt.Errorf("the field %q is unknown in this place, and is ignored%s", field.Name, advice(name, known)))
 			continue
 		}
 		if seen[name] {
@@ -76,6 +78,24 @@ func (c *fieldChecker) fields(object jsonc.Value, known map[string]reflect.Type)
 		}
 	}
 	return nil
+}
+
+// advice names the known fields that have one of this name inside them, or else those with a similar name.
+func advice(name string, known map[string]reflect.Type) string {
+	var homes []string
+	for _, field := range slices.Sorted(maps.Keys(known)) {
+		t := known[field]
+		if t.Kind() == reflect.Slice || t.Kind() == reflect.Pointer {
+			t = t.Elem()
+		}
+		if t.Kind() == reflect.Struct && fieldTypes(t)[name] != nil {
+			homes = append(homes, strconv.Quote(field))
+		}
+	}
+	if len(homes) == 0 {
+		return spelling.Suggest(name, maps.Keys(known))
+	}
+	return "; it belongs in " + strings.Join(homes, " or ")
 }
 
 // maxFieldWarnings keeps a file that is no schedule from filling the terminal.

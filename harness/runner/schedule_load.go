@@ -155,3 +155,10 @@ func (w *Workload) ShareAddresses(r *rand.Rand) {
 		w.Customers[i].Recipient = w.Customers[other].Recipient
 	}
 }
+
+// hasRecipientWith reports a listed customer whose address or number has this prefix.
+func (w Workload) hasRecipientWith(prefix string) bool {
+	return slices.ContainsFunc(w.Customers, func(b Booking) bool {
+		return strings.HasPrefix(b.Recipient, prefix) || strings.HasPrefix(b.Phone, prefix)
+	})
+}

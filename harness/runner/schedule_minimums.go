@@ -26,7 +26,7 @@ func (m Minimums) problem(scheduled FaultList) error {
 		return fmt.Errorf("minimums: confirmed is %d, and must be from 1 to %d", n, maxCustomers)
 	}
 	if m.DeliveredExcept < 0 {
-		return fmt.Errorf("minimums: delivered_except is %d, and must be at least 1", m.DeliveredExcept)
+		return fmt.Errorf("minimums: delivered_except is %d, and must not be negative", m.DeliveredExcept)
 	}
 	if m.DeliveredExcept > 0 && m.AllDelivered {
 		return errors.New("minimums: all_delivered and delivered_except contradict each other: choose one")

@@ -41,6 +41,7 @@ func TestAConfigurationThatCannotTakeEffectIsRefused(t *testing.T) {
 		"it takes no throughout":                  `"faults": [{"name": "mail-server-down", "throughout": true}]`,
 		"throughout and lasts":                    limit + `"throughout": true, "lasts": "1s"}]`,
 		"it lasts throughout the run":             limit + `"throughout": true, "after": "1s"}]`,
+		"so list it once":                         `"faults": [{"name": "refuse-rcpt"}, {"name": "refuse-rcpt"}]`,
 		"connections is -1":                       limit + `"connections": -1}]`,
 		"only provider-connections takes":         `"faults": [{"name": "provider-rate", "connections": 2}]`,
 		"delivered_except is -1":                  `"minimums": {"delivered_except": -1}`,
@@ -96,7 +97,22 @@ func TestALimitThroughoutEndsWithTheLastEmailOrWithTheStopOfTheCampaign(t *testi
 // The comparison would replace a dead letter that the worker has failed to publish.
 func TestDeadLettersAreComparedOftenOnlyIfAWorkerMayBeInterrupted(t *testing.T) {
 	t.Parallel()
-	const refusals = `"minimums": {"delivered_except": 2}, "faults": [{"name": "refusals"}`
+	const refusals = `"customers": [{"id": "a", "recipient": "full@a.test"}], "minimums": {"delivered_except": 2}, "faults": [{"name": "refusals"}`
 	require.Zero(t, setupWith(t, refusals+`]`).System.DLQSyncEvery)
 	require.NotZero(t, setupWith(t, refusals+`, {"name": "mail-service-killed"}]`).System.DLQSyncEvery)
+}
+
+func TestAMisplacedFieldAndAMissingRecipientGetAWarning(t *testing.T) {
+	t.Parallel()
+	for want, fields := range map[string]string{
+		`it belongs in "minimums"`:    `"delivered_except": 1`,
+		`it belongs in "faults"`:      `"connections": 1`,
+		"begins with unknown-user or": `"faults": [{"name": "refusals"}]`,
+		"begins with refused":         `"customers": [{"id": "a", "recipient": "slow@a.test"}], "faults": [{"name": "replies-late"}]`,
+	} {
+		s, err := scheduleWith(fields)
+		require.NoError(t, err)
+		require.Len(t, s.Warnings(), 1)
+		require.Contains(t, s.Warnings()[0], want)
+	}
 }

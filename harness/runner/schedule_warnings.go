@@ -57,6 +57,11 @@ func (s Schedule) faultWarnings(f Scheduled, zeroShare bool) (all []string) {
 	if hasShare && !takesShare {
 		all = append(all, "share is ignored, because this fault takes none")
 	}
+	for _, prefixes := range scheduledKind(f.Name).Prefixes {
+		if !slices.ContainsFunc(prefixes, s.hasRecipientWith) {
+			all = append(all, "it will lack its effect, because no listed customer's address or number begins with "+strings.Join(prefixes, " or "))
+		}
+	}
 	if needed := scheduledKind(f.Name).Settings; s.DefaultSettings && len(needed) > 0 {
 		all = append(all, "despite default_settings, it sets "+strings.Join(slices.Sorted(maps.Keys(needed)), ", "))
 	}

@@ -18,6 +18,7 @@ var delayIsBounded = Check{
 	Run: func(e *Evidence, r *Report) {
 		var late []wait
 		var bound string
+		var longest, itsLimit time.Duration
 		for _, m := range e.Mails.All {
 			taken := m.firstTaken()
 			if !m.isDueAtOnce() || taken == nil || isBlocked(e.faults, taken) {
@@ -29,10 +30,18 @@ var delayIsBounded = Check{
 				continue
 			}
 			r.Looked(1)
-			if waited := time.Duration(taken.From - due); waited > limit {
+			waited := time.Duration(taken.From - due)
+			if waited > longest {
+				longest = waited
+				itsLimit = limit
+			}
+			if waited > limit {
 				late = append(late, wait{m.Key, waited, taken.From})
 				bound = fmt.Sprintf("%s may delay it by %s", cause, limit)
 			}
+		}
+		if longest > 0 {
+			r.Measure("longest delay under a fault that bounds it", longest.Seconds(), "s", fmt.Sprintf("limit %s, for all but two emails", itsLimit))
 		}
 		if len(late) >= minLateUntouched {
 			w := late[len(late)-1]

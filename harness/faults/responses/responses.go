@@ -114,6 +114,14 @@ func Rules(all []Response) (rules []script.Rule) {
 	return rules
 }
 
+// Prefixes returns the beginnings of the recipients for which there are [Rules].
+func Prefixes(all []Response) (prefixes []string) {
+	for _, rule := range Rules(all) {
+		prefixes = append(prefixes, rule.ID)
+	}
+	return prefixes
+}
+
 // IsGivenUp reports a recipient whose message no provider will ever take.
 func IsGivenUp(recipient string) bool {
 	f, ok := For(recipient)
