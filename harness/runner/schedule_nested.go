@@ -36,7 +36,8 @@ func (l FaultList) Outer(i int) int {
 }
 
 func (l FaultList) nestingProblem(i int) error {
-	f, at := l[i], l.Outer(i)
+	f := l[i]
+	at := l.Outer(i)
 	switch {
 	case f.While == "":
 		return nil
@@ -60,7 +61,8 @@ type timed struct {
 
 // inTime lets the outages that build returns begin as the schedule says.
 func (l FaultList) inTime(emails *states, campaign *campaignToEnd, build func(int, Scheduled) faults.Outage) []faults.Fault {
-	all, locks := make([]faults.Fault, len(l)), map[string]*sync.Mutex{}
+	all := make([]faults.Fault, len(l))
+	locks := map[string]*sync.Mutex{}
 	var before []timed // the latest nest
 	for _, nest := range l.Nests() {
 		var made []timed

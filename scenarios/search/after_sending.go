@@ -35,7 +35,9 @@ func reconcile(r *rand.Rand, s *runner.Schedule) {
 		s.Reconcile, s.Marketing, s.OneSender = runner.ByList, 0, true
 		return
 	}
-	if s.Faults.Needs(faults.NeedsReports) || s.Variant == "at-most-once-http" || s.Variant == "at-most-once" && s.Marketing == 0 && len(s.Faults) < 4 && r.IntN(2) == 0 {
+	mustRead := s.Faults.Needs(faults.NeedsReports) || s.Variant == "at-most-once-http"
+	mayRead := s.Variant == "at-most-once" && s.Marketing == 0 && len(s.Faults) < 4
+	if mustRead || (mayRead && r.IntN(2) == 0) {
 		s.Reconcile, s.Marketing = runner.ByLog, min(s.Marketing, smallFlood)
 	}
 }
