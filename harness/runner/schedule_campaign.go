@@ -31,7 +31,7 @@ type Campaign struct {
 	// faults begin once the campaign is accepted.
 	WholeCampaign bool `json:"whole_campaign,omitempty"`
 
-	// The rest is for a campaign that has neither of these two.
+	// The fields below need a campaign without BehindMarketing and WholeCampaign.
 
 	// MarketingFirst lets customers and faults begin once the campaign is accepted.
 	MarketingFirst bool `json:"marketing_first,omitempty"`

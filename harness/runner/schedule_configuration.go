@@ -32,9 +32,9 @@ type Configuration struct {
 	Attempts int `json:"attempts,omitempty"`
 	// Settings are names of [Settings].
 	Settings []string `json:"settings,omitempty"`
-	// RetryDelays replace the short ones. They make one more attempt than delays the default of Attempts.
+	// RetryDelays replace those of [FastSystem]. Attempts then defaults to the number of delays plus one.
 	RetryDelays []Duration `json:"retry_delays,omitempty"`
-	// SendDeadline lengthens the short one, and with it the lease and the sweeper's grace.
+	// SendDeadline replaces that of [FastSystem] with a longer one. The lease and the sweeper's grace grow with it.
 	SendDeadline Duration `json:"send_deadline,omitzero"`
 	// Senders is the number of processes that send; 0 means two, or one with [Schedule.OneSender].
 	Senders int `json:"senders,omitempty"`

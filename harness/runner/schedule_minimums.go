@@ -17,7 +17,7 @@ type Minimums struct {
 	Injections map[string]int `json:"injections,omitempty"`
 	// AllDelivered fails the run unless each confirmed email arrives, even if a fault explains why one is DEAD.
 	AllDelivered bool `json:"all_delivered,omitempty"`
-	// DeliveredExcept is the same, but so many may stay undelivered.
+	// DeliveredExcept fails the run if more than this many confirmed messages stay undelivered. 0 sets no such limit.
 	DeliveredExcept int `json:"delivered_except,omitempty"`
 }
 

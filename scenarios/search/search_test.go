@@ -60,7 +60,7 @@ func TestMomentsThatNobodyVisitedComeFirst(t *testing.T) {
 	for range groups[2:] {
 		plan.Next()
 	}
-	plan.drawn = 63 // Plan.Next gives this number a single fault, and neither a group nor nested faults
+	plan.drawn = 63 // the next schedule is then aimed at one fault in one state of an email
 	delete(plan.Planned["mail-service-killed"], "FAILED")
 	s := plan.Next()
 	require.Equal(t, []string{"rejected-451", "mail-service-killed"}, []string{s.Faults[0].Name, s.Faults[1].Name})
