@@ -53,6 +53,6 @@ func cancelRacesSchedule(v runner.Variant, seed uint64) runner.Schedule {
 		}
 	}
 	s.DrawOwnMessages(r)
-	s.Minimums = runner.Minimums{Confirmed: 500, DeliveredExcept: runner.Plan{Notifications: s.Notifications}.MayExpire()}
+	s.Minimums = runner.Minimums{Confirmed: 500, DeliveredExcept: new(runner.Plan{Notifications: s.Notifications}.MayExpire())}
 	return s
 }

@@ -11,14 +11,15 @@ import (
 
 // The scenarios of AC1, AC3, AC4 and AC5 also have customers with an SMS. The same checks read them.
 
-// withSMS gives one in so many customers a phone, with the kinds of number in turn. The provider refuses some kinds.
+// withSMS gives one in so many customers a phone, with the kinds of number in turn. The provider refuses some kinds,
+// so the schedule must have a delivered_except, which grows by them.
 func withSMS(scenario runner.Scenario, oneIn int, kinds ...int) runner.Scenario {
 	return changed(scenario, func(s *runner.Schedule) {
 		for i := 0; i < len(s.Customers); i += oneIn {
 			phone := responses.PhoneNumber(kinds[i/oneIn%len(kinds)], i)
 			s.Customers[i].Phone = phone
 			if responses.IsGivenUp(phone) {
-				s.Minimums.DeliveredExcept++
+				*s.Minimums.DeliveredExcept++
 			}
 		}
 		s.Faults = append(s.Faults, runner.Scheduled{Name: faults.SMSRefusedName})

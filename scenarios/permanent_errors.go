@@ -34,13 +34,13 @@ func permanentErrorsSchedule(v runner.Variant, seed uint64) runner.Schedule {
 		Baseline:     runner.Baseline{Count: 20, PerSecond: perSecond},
 		Customers:    drawCustomers(seed, name, 320, perSecond),
 		Faults:       []runner.Scheduled{{Name: "refusals"}},
-		Minimums:     runner.Minimums{Confirmed: 300},
+		Minimums:     runner.Minimums{Confirmed: 300, DeliveredExcept: new(0)},
 		Checks:       []string{scenariocheck.DeadAtOnce, scenariocheck.StillTried},
 	}
 	addressByResponse(s.Customers, runner.NewRand(seed, name, "responses"))
 	for _, b := range s.Customers {
 		if responses.IsGivenUp(b.Recipient) {
-			s.Minimums.DeliveredExcept++
+			*s.Minimums.DeliveredExcept++
 		}
 	}
 	return s

@@ -42,7 +42,7 @@ func refusedCountrySchedule(v runner.Variant, seed uint64) runner.Schedule {
 		Customers: customers,
 		Faults:    []runner.Scheduled{{Name: "sms-sender-refused"}},
 		// An SMS that is refused while others pass loses its attempts.
-		Minimums: runner.Minimums{Confirmed: 300, DeliveredExcept: refusedNumbers},
+		Minimums: runner.Minimums{Confirmed: 300, DeliveredExcept: new(refusedNumbers)},
 		Checks:   []string{scenariocheck.SMSTakePart},
 	}
 }

@@ -43,7 +43,7 @@ func smtpRejectsAllSchedule(v runner.Variant, seed uint64) runner.Schedule {
 		SendDeadline: shippedDeadline(),
 		Customers:    customers,
 		Faults:       []runner.Scheduled{{Name: "refuse-rcpt"}},
-		Minimums:     runner.Minimums{Confirmed: 300, DeliveredExcept: len(customers)},
+		Minimums:     runner.Minimums{Confirmed: 300, DeliveredExcept: new(len(customers))},
 		Checks:       []string{"exact-attempts", scenariocheck.NoHotLoop},
 	}
 }

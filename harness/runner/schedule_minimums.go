@@ -17,18 +17,19 @@ type Minimums struct {
 	Injections map[string]int `json:"injections,omitempty"`
 	// AllDelivered fails the run unless each confirmed email arrives, even if a fault explains why one is DEAD.
 	AllDelivered bool `json:"all_delivered,omitempty"`
-	// DeliveredExcept fails the run if more than this many confirmed messages stay undelivered. 0 sets no such limit.
-	DeliveredExcept int `json:"delivered_except,omitempty"`
+	// DeliveredExcept fails the run if more than this many confirmed messages stay undelivered; nil sets no limit.
+	DeliveredExcept *int `json:"delivered_except,omitempty"`
 }
 
 func (m Minimums) problem(scheduled FaultList) error {
 	if n := m.Confirmed; n < 0 || n > maxCustomers {
 		return fmt.Errorf("minimums: confirmed is %d, and must be from 1 to %d", n, maxCustomers)
 	}
-	if m.DeliveredExcept < 0 {
-		return fmt.Errorf("minimums: delivered_except is %d, and must not be negative", m.DeliveredExcept)
+	except := m.undelivered()
+	if except != nil && *except < 0 {
+		return fmt.Errorf("minimums: delivered_except is %d, and must not be negative", *except)
 	}
-	if m.DeliveredExcept > 0 && m.AllDelivered {
+	if m.AllDelivered && *except > 0 {
 		return errors.New("minimums: all_delivered and delivered_except contradict each other: choose one")
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Injections)) {
@@ -42,15 +43,20 @@ func (m Minimums) problem(scheduled FaultList) error {
 	return nil
 }
 
+// undelivered is how many confirmed messages may stay undelivered; nil sets no limit.
+func (m Minimums) undelivered() *int {
+	if m.DeliveredExcept == nil && m.AllDelivered {
+		return new(0)
+	}
+	return m.DeliveredExcept
+}
+
 // apply changes the setup of a schedule as the minimums ask.
 func (m Minimums) apply(setup *Setup) {
 	setup.Minimums.Confirmed = max(setup.Minimums.Confirmed, m.Confirmed)
 	setup.Minimums.Injections = m.Injections
-	if m.AllDelivered {
-		setup.Undelivered = nil
-	}
-	if m.DeliveredExcept > 0 {
-		setup.Undelivered = func(Plan) int { return m.DeliveredExcept }
+	if except := m.undelivered(); except != nil {
+		setup.Undelivered = func(Plan) int { return *except }
 	}
 }
 
@@ -62,6 +68,7 @@ func (s Schedule) mayRemoveDeadLetters() bool {
 	cancels := hasSteps || drawsSteps || len(s.Notifications) > 0 || s.Marketing > 0 || s.Faults.has(faults.CustomersCancelName)
 	// A worker that is interrupted after a dead letter leaves a second one. Refusals alone interrupt none.
 	interrupts := slices.ContainsFunc(s.Faults, func(f Scheduled) bool { return !f.lastsThroughout() })
-	mayRepeat := !s.Minimums.AllDelivered && (s.Minimums.DeliveredExcept == 0 || interrupts)
+	except := s.Minimums.undelivered()
+	mayRepeat := except == nil || (*except > 0 && interrupts)
 	return mayRepeat || cancels || s.Faults.Needs(faults.NeedsDead|faults.NeedsDesk)
 }

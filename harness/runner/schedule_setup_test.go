@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -68,6 +69,17 @@ func TestAScheduleConfiguresItsSystem(t *testing.T) {
 
 	more := setupWith(t, `"retry_delays": ["3s"], "attempts": 3`)
 	require.Equal(t, []time.Duration{3 * s, 3 * s}, more.System.RetryDelays)
+}
+
+func TestDeliveredExceptZeroLetsNoMessageStayUndelivered(t *testing.T) {
+	t.Parallel()
+	s, err := scheduleWith(`"customers": {"count": 9, "per_second": 9}, "minimums": {"delivered_except": 0}`)
+	require.NoError(t, err)
+	require.Zero(t, s.MustSetup().Undelivered(Plan{}))
+
+	saved, err := json.Marshal(s.Minimums)
+	require.NoError(t, err)
+	require.JSONEq(t, `{"delivered_except": 0}`, string(saved))
 }
 
 func TestNoFaultShortensTheDeadlineOrTheGraceOfASchedule(t *testing.T) {

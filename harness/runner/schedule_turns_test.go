@@ -88,7 +88,7 @@ func TestAScheduleGetsItsMinimumsChecksAndAttempts(t *testing.T) {
 	setup := s.MustSetup()
 	require.Equal(t, 30, setup.Minimums.Confirmed)
 	require.Equal(t, map[string]int{"kill-at-random": 5}, setup.Minimums.Injections)
-	require.Nil(t, setup.Undelivered)
+	require.Zero(t, setup.Undelivered(Plan{DuringFaults: make([]Booking, 30)}))
 	require.Contains(t, setup.Checks, "faults-under-load")
 	require.Equal(t, 40*time.Second, setup.Quiesce)
 	require.Len(t, setup.System.RetryDelays, 5)
