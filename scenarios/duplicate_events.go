@@ -24,14 +24,15 @@ func duplicateEvents() runner.Scenario {
 func duplicateEventsSchedule(v runner.Variant, seed uint64) runner.Schedule {
 	return runner.Schedule{
 		Seed: seed, Variant: v.Name(), OneSender: true,
-		Baseline:  runner.Baseline{Count: 20, PerSecond: 60},
-		Generated: &runner.GeneratedCustomers{Count: 530, PerSecond: 60},
-		SMSEvery:  12,
-		Faults:    []runner.Scheduled{{Name: "duplicate-records"}, {Name: "foreign-duplicate"}},
+		// A send that times out on full cores is repeated, and its second copy would look like that of a repeated event.
+		SendDeadline: runner.Duration(10 * time.Second),
+		Baseline:     runner.Baseline{Count: 20, PerSecond: 60},
+		Generated:    &runner.GeneratedCustomers{Count: 530, PerSecond: 60},
+		SMSEvery:     12,
+		Faults:       []runner.Scheduled{{Name: "duplicate-records"}, {Name: "foreign-duplicate"}},
 		Minimums: runner.Minimums{
 			Confirmed: 500, AllDelivered: true, Injections: map[string]int{"duplicate-records": 500, "foreign-duplicate": 500},
 		},
-		Checks:       []string{scenariocheck.SMSTakePart},
-		QuiesceLimit: runner.Duration(time.Minute),
+		Checks: []string{scenariocheck.SMSTakePart},
 	}
 }
