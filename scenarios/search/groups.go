@@ -209,6 +209,7 @@ func (g group) drawFault(r *rand.Rand, s runner.Schedule, name string) (all []ru
 		}
 	case k.Needs&faults.NeedsOAuth != 0: // late, because it stops all emails
 		at(faultsWithin, 2*time.Second)
+		f.When = "SENDING" // the other faults may hold all emails up for longer than it lasts
 	case g.faults == faults.GroupInTurn && name == "reports-arrive":
 		at(0, 2*time.Second)
 		f.While = "postgres-refuses"
@@ -315,7 +316,16 @@ func inTurn(s runner.Schedule, name string) runner.Scheduled {
 	default:
 		f.Lasts = runner.Duration(pastTimers)
 	}
+	// On a slow machine, the recovery from an outage takes longer than such a fault lasts.
+	if kind(name).Needs&faults.NeedsAttempt != 0 && followsOutage(s) {
+		f.When = "SENT"
+	}
 	return f
+}
+
+// followsOutage reports that the latest fault of the schedule keeps the system from one of its own servers.
+func followsOutage(s runner.Schedule) bool {
+	return len(s.Faults) > 0 && outlastsTimers(kind(s.Faults[len(s.Faults)-1].Name))
 }
 
 // faultsEnd is when the last fault that is inside no other is expected to be over.

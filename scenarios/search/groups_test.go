@@ -83,6 +83,20 @@ func TestAnOutageOfEachServerOutlastsEveryTimer(t *testing.T) {
 }
 
 // The check cancel-beats-schedule judges only a cancellation that came 5 s before its reminder.
+// Where the system is slow to recover, their few seconds would pass without an email.
+func TestAShortFaultOfTheMailServerWaitsUntilEmailsAreSentAgain(t *testing.T) {
+	t.Parallel()
+	waitsFor := map[string]string{}
+	for _, s := range searchWith(t, &Search{EveryGroup: true}, time.Hour, 0) {
+		for _, f := range s.Faults {
+			waitsFor[f.Name] = f.When
+		}
+	}
+	for _, name := range []string{"account-blocked", "provider-silent", "token-revoked"} {
+		require.Contains(t, []string{"SENDING", "SENT"}, waitsFor[name], name)
+	}
+}
+
 func TestRemindersAreCancelledAndFallDueWhileTheBridgeIsStuck(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
