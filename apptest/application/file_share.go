@@ -14,8 +14,10 @@ func (f *File) checkShare() error {
 		if path == "~" || strings.HasPrefix(path, "~/") {
 			path = "${HOME}" + path[1:]
 		}
-		for name := range f.givenNames() {
-			if strings.Contains(path, "$"+name) || strings.Contains(path, "${"+name+"}") {
+		for _, parts := range reference.FindAllStringSubmatch(path, -1) {
+			name := parts[1] + parts[2]
+			hasDefault := parts[3] != ""
+			if _, isGiven := f.givenNames()[name]; isGiven && !hasDefault {
 				return f.mistake("share", "share: $%s belongs to the run; list only paths of your machine", name)
 			}
 		}

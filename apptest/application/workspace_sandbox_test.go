@@ -242,6 +242,13 @@ func TestShareRefusesWhatIsNoPathOfTheMachine(t *testing.T) {
 	}
 }
 
+func TestShareTakesAVariableWhoseNameBeginsLikeOneOfTheRun(t *testing.T) {
+	t.Setenv("RUN_DIRECTORY", "/srv/shop")
+	f, err := Load(folderWith(t, t.TempDir(), texts{"mailproof.yaml": "order: x\nshare:\n- $RUN_DIRECTORY/db\n- /srv/$$RUN_DIR"}))
+	require.NoError(t, err)
+	require.Equal(t, []string{"/srv/shop/db", "/srv/$RUN_DIR"}, f.Share)
+}
+
 func TestFoldersOfTheKernelAreTheRunsOwn(t *testing.T) {
 	inherited, err := unix.Open(os.DevNull, unix.O_WRONLY, 0) // as after "mailproof test 3>file"
 	require.NoError(t, err)
