@@ -63,6 +63,7 @@ func TestWhatAScheduleIgnoresGetsAWarning(t *testing.T) {
 		"fault 2 (rejected-550): share is 0, which means every email": `"faults": [{"name": "reply-lost", "lasts": "1s"}, {"name": "rejected-550", "lasts": "1s", "share": 0.0}]`,
 		"takes none":                                                  `"faults": [{"name": "mail-service-killed", "share": 0}]`,
 		"of_backlog is ignored":                                       `"faults": [{"name": "mail-service-killed", "of_backlog": true}]`,
+		"aimed_at is ignored":                                         `"faults": [{"name": "reply-lost", "at_ticket": true, "aimed_at": ["a@a.test"]}]`,
 		"login is ignored":                                            `"login": true, "variant": "idempotent-http"`,
 		"despite default_settings":                                    `"default_settings": true, "reconcile": "log"`,
 	} {

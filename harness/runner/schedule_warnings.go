@@ -50,6 +50,9 @@ func (s Schedule) faultWarnings(f Scheduled, zeroShare bool) (all []string) {
 	if f.OfBacklog && f.Progress == 0 {
 		all = append(all, "of_backlog is ignored, because progress is missing")
 	}
+	if len(f.AimedAt) > 0 && f.AtTicket {
+		all = append(all, "aimed_at is ignored, because at_ticket hits whichever ticket is sent next")
+	}
 	if zeroShare && takesShare {
 		all = append(all, "share is 0, which means every email, as a missing share does; to affect no email, remove the fault")
 	}

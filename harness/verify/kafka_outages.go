@@ -8,7 +8,7 @@ import (
 )
 
 // A scheduled message waits while Kafka gives no offsets, and afterwards for the relay. This file finds when it may
-// do so, and when it must.
+// do so.
 
 // RelayWait is how long after an outage of Kafka the manual lets scheduled messages wait for the relay.
 const RelayWait = 70 * time.Second
