@@ -49,7 +49,7 @@ type Manifest struct {
 	// Inputs has a digest of all that the snapshot depends on, by a name that is shown. Used are the paths that prepare used.
 	Inputs map[string]string
 	Used   States
-	// The fields of [Store] and [Cache] with these names.
+	// Addresses are [Store.Prepared]. The others are the fields of [Store] and [Cache] with these names.
 	Own       []string
 	Password  string
 	Addresses Addresses

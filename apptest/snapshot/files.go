@@ -23,9 +23,12 @@ const (
 )
 
 // maxEntries limits the time to look at a folder.
-const maxEntries = 1_000_000
+var maxEntries = 1_000_000
 
 var errTooLarge = fmt.Errorf("the folder has more than %d files", maxEntries)
+
+// unknown is the state of a tree with more than [maxEntries] files. It always counts as changed.
+const unknown = "unknown"
 
 // States maps paths to what is there. A file counts as unchanged while its size, mode, mtime and ctime are.
 type States map[string]string
@@ -36,7 +39,7 @@ func (s States) Add(path string) { s[path] = state(path) }
 // Changed returns a path at which there is something else now, or "".
 func (s States) Changed() string {
 	for _, path := range slices.Sorted(maps.Keys(s)) {
-		if !OfMachine(path) && state(path) != s[path] {
+		if !OfMachine(path) && (s[path] == unknown || state(path) != s[path]) {
 			return filepath.Clean(strings.TrimSuffix(path, Tree))
 		}
 	}
@@ -51,7 +54,10 @@ func OfMachine(path string) bool { return machineFile.MatchString(path) }
 
 func state(path string) string {
 	if folder, ok := strings.CutSuffix(path, Tree); ok {
-		sum, _ := digestTree(folder, func(path string) bool { return Incidental(filepath.Base(path)) }, true, new(int))
+		sum, err := digestTree(folder, func(path string) bool { return Incidental(filepath.Base(path)) }, true, new(int))
+		if err != nil {
+			return unknown
+		}
 		return sum
 	}
 	if strings.HasSuffix(path, Names) {
