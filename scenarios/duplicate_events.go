@@ -25,6 +25,7 @@ func duplicateEventsSchedule(v runner.Variant, seed uint64) runner.Schedule {
 	return runner.Schedule{
 		Seed: seed, Variant: v.Name(), OneSender: true,
 		// A send that times out on full cores is repeated, and its second copy would look like that of a repeated event.
+		// The mutant lease-by-wall-clock needs the lease, which grows with the deadline, to stay below 20 s.
 		SendDeadline: runner.Duration(10 * time.Second),
 		Baseline:     runner.Baseline{Count: 20, PerSecond: 60},
 		Generated:    &runner.GeneratedCustomers{Count: 530, PerSecond: 60},

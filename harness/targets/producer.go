@@ -18,6 +18,9 @@ type sharedProducer struct {
 func (s *sharedProducer) get(brokers []string) (*kgo.Client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.closed {
+		return nil, kgo.ErrClientClosed
+	}
 	if s.client != nil {
 		return s.client, nil
 	}
@@ -36,6 +39,6 @@ func (s *sharedProducer) close() {
 	defer s.mu.Unlock()
 	if s.client != nil && !s.closed {
 		s.client.Close()
-		s.closed = true
 	}
+	s.closed = true
 }

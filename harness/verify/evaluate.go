@@ -11,7 +11,7 @@ import (
 // Result is what a history proves.
 type Result struct {
 	Verdict   Verdict   `json:"verdict"`
-	Guarantee string    `json:"guarantee"` // the row by which it was evaluated
+	Guarantee string    `json:"guarantee"` // the delivery guarantee against which it was evaluated
 	Findings  []Finding `json:"findings"`  // at most [MaxFindings] of each invariant
 	Checked   []Checked `json:"checked"`
 	Counts    Counts    `json:"counts"`
