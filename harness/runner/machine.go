@@ -30,7 +30,7 @@ func watchMachine(record func(evidence.Record), watched *atomic.Int32, container
 		defer tick.Stop()
 		pulse := startPulse(evidence.Now)
 		defer pulse.stop()
-		before := readMachine(containers)
+		before := readMachine(machineReading{}, containers)
 		for isLast := false; !isLast; {
 			select {
 			case <-tick.C:
@@ -41,7 +41,7 @@ func watchMachine(record func(evidence.Record), watched *atomic.Int32, container
 				continue // too short for the kernel's CPU times, and for a stall
 			}
 			stall := pulse.stall()
-			now := readMachine(containers)
+			now := readMachine(before, containers)
 			if m := now.since(before); m.Seconds > 0 {
 				m.Beside = int(watched.Load()) - 1
 				m.Stall = stall.Round(time.Millisecond).Seconds()
@@ -55,39 +55,38 @@ func watchMachine(record func(evidence.Record), watched *atomic.Int32, container
 
 // machineReading is what the machine had worked at one moment, since its start.
 type machineReading struct {
-	at   int64
-	busy time.Duration         // CPU time
-	disk time.Duration         // in which all work waited for a disk
-	own  map[int]time.Duration // CPU time of this process, and of each container, with all below it
+	at        int64
+	busy      time.Duration // CPU time
+	disk      time.Duration // in which all work waited for a disk
+	own       time.Duration // CPU time of this process and of the containers, with all below them
+	processes proctime.Table
 }
 
-func readMachine(containers []infra.Node) machineReading {
+// readMachine takes the reading that follows before.
+func readMachine(before machineReading, containers []infra.Node) machineReading {
 	m := machineReading{at: evidence.Now()}
 	m.busy, _ = proctime.Machine()
 	m.disk = proctime.DiskWait()
-	table := proctime.Read() // last: it takes a while on a busy machine
-	m.own = map[int]time.Duration{os.Getpid(): table.Tree(os.Getpid())}
+	m.processes = proctime.Read() // last: it takes a while on a busy machine
+	m.own = before.own + m.processes.Since(before.processes, os.Getpid())
 	for _, n := range containers {
 		if pid := n.PID(); pid != 0 {
-			m.own[pid] = table.Tree(pid)
+			m.own += m.processes.Since(before.processes, pid)
 		}
 	}
 	return m
 }
 
-func (m *machineReading) since(before machineReading) evidence.Machine {
-	var own time.Duration
-	for root, used := range m.own {
-		// The sum can fall for a moment, until the time of an ended process is added to its parent.
-		m.own[root] = max(used, before.own[root])
-		own += m.own[root] - before.own[root]
-	}
+func (m machineReading) since(before machineReading) evidence.Machine {
+	elapsed := time.Duration(m.at - before.at)
+	// A process that ends during a reading can count twice.
+	own := min(m.own-before.own, elapsed*time.Duration(runtime.NumCPU()))
 	busy := max(0, m.busy-before.busy)
 	// Under a quota, other programs may work on more cores than the run can use.
 	cores := proctime.Cores()
 	others := max(0, busy-own).Seconds() * float64(cores) / float64(runtime.NumCPU())
 	return evidence.Machine{
-		Seconds: time.Duration(m.at - before.at).Seconds(), Cores: cores,
+		Seconds: elapsed.Seconds(), Cores: cores,
 		Own: own.Seconds(), Others: others, DiskWait: max(0, m.disk-before.disk).Seconds(),
 	}
 }

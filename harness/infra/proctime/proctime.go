@@ -41,14 +41,32 @@ func Of(pid int) (time.Duration, error) {
 // Alive returns the CPU time of one process, without its children.
 func (t Table) Alive(pid int) time.Duration { return t.own[pid].alive }
 
-// Tree returns the CPU time of a process, of its descendants, and of those of them
-// that have ended and were waited for.
-func (t Table) Tree(pid int) time.Duration {
-	sum := t.own[pid].alive + t.own[pid].reaped
-	for _, child := range t.children[pid] {
-		sum += t.Tree(child)
+// Since returns the CPU time that a process and its descendants have used since an earlier table.
+//
+// It compares each process with itself, because the sum of a tree can fall for good: the kernel adds the time of an
+// ended process to its parent only if that waits for it, which Erlang's VM, for one, does not.
+// If a parent waits while the table is read, the next result has the whole time of that child once more.
+func (t Table) Since(earlier Table, pid int) time.Duration {
+	var alive, reaped time.Duration
+	for _, p := range t.tree(pid) {
+		alive += max(0, t.own[p].alive-earlier.own[p].alive)
+		reaped += max(0, t.own[p].reaped-earlier.own[p].reaped)
 	}
-	return sum
+	for _, p := range earlier.tree(pid) {
+		if _, exists := t.own[p]; !exists {
+			reaped -= earlier.own[p].alive + earlier.own[p].reaped // used before the earlier table
+		}
+	}
+	return alive + max(0, reaped)
+}
+
+// tree returns a process and its descendants.
+func (t Table) tree(pid int) []int {
+	all := []int{pid}
+	for _, child := range t.children[pid] {
+		all = append(all, t.tree(child)...)
+	}
+	return all
 }
 
 // Read reads /proc once. Processes that end meanwhile are left out.
