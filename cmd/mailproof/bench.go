@@ -48,7 +48,7 @@ The results are in the JSON next to it, from which --render writes both again.
 "--only required" measures the first page alone: backlog, latency, queues and dead.
 It keeps the second page as it is. Each page names its own commit and machine.
 
-On two cores that takes about 12 minutes. A whole run takes 40 to 70 minutes, or 10 to
+On two cores that takes about 12 minutes. A whole run takes 40 to 80 minutes, or 10 to
 20 with --quick. Nothing else should run meanwhile: the document says how busy the
 machine was. Each section is saved when it ends; Ctrl-C keeps what was saved and
 stops all servers.
