@@ -32,7 +32,7 @@ func upgrade() runner.Scenario {
 		Setup:       upgradeSetup,
 		Unavailable: func(ctx context.Context, v runner.Variant) error { return targets.CheckRelease(ctx, v.Release) },
 		Expect:      60 * time.Second,
-		Cost:        1, // four services, and each step is a new start: two variants at once can overload two cores
+		Cost:        1, // a variant runs four processes and restarts them, so two variants can overload two cores
 	}
 	for _, release := range targets.Releases() {
 		for _, v := range []runner.Variant{runner.AtLeastOnce(), runner.AtMostOnce(), runner.IdempotentHTTP()} {
