@@ -7,9 +7,8 @@ import (
 )
 
 // queueLeaderLost kills the RabbitMQ node that leads the ticket queue, and restarts it when the
-// others work without it. Then it isolates the new leader from its peers. Nothing that was
-// confirmed may be lost, and the queue must survive both: a queue on one node does not
-// (TRAP-M6-5).
+// others work without it. Then it isolates the new leader, and its publisher with it. No email
+// may be lost, and the queue must survive both: a queue on one node does not (TRAP-M6-5).
 func queueLeaderLost() runner.Scenario {
 	return runner.Scenario{
 		Name:      "queue-leader-lost",

@@ -100,6 +100,18 @@ func (c Cluster) leader(ctx context.Context) (infra.Node, error) {
 	return awaited(ctx, func(ctx context.Context) (infra.Node, error) { return c.Leader(ctx, c.Vhost, c.Queue) })
 }
 
+// leaderWithPublisher returns the leader, after it has moved the lead to the node of a publisher, if there is one.
+func (c Cluster) leaderWithPublisher(ctx context.Context) (infra.Node, error) {
+	publishers, err := awaited(ctx, func(ctx context.Context) ([]infra.Node, error) { return c.Publishers(ctx, c.Vhost, c.Queue) })
+	if err != nil {
+		return nil, err
+	}
+	if len(publishers) == 0 {
+		return c.leader(ctx)
+	}
+	return publishers[0], c.MoveLeader(ctx, c.Vhost, c.Queue, publishers[0])
+}
+
 // follower is a node that does not lead the queue.
 func (c Cluster) follower(ctx context.Context) (infra.Node, error) {
 	leader, err := c.leader(ctx)
@@ -147,7 +159,7 @@ func (c Cluster) awaitOnline(ctx context.Context) error {
 // LeaderKilled is SIGKILL of the node that leads the queue. It stays dead until
 // meanwhile returns, and is started again.
 func LeaderKilled(c Cluster, meanwhile func(ctx context.Context) error) Outage {
-	return leaderLost(c, "rabbitmq-leader-killed", "got SIGKILL", meanwhile,
+	return leaderLost(c, "rabbitmq-leader-killed", "got SIGKILL", c.leader, meanwhile,
 		func(ctx context.Context, leader infra.Node) (string, error) {
 			if err := leader.Kill(ctx); err != nil {
 				return "", err
@@ -161,11 +173,11 @@ func LeaderKilled(c Cluster, meanwhile func(ctx context.Context) error) Outage {
 		func(ctx context.Context, leader infra.Node) error { return leader.Restart(ctx) })
 }
 
-// LeaderCutOff isolates the node that leads the queue from its peers until
-// meanwhile returns.
+// LeaderCutOff isolates the node that leads the queue from its peers until meanwhile returns. That node has a
+// publisher, because only such a node takes messages that are neither confirmed nor stored.
 func LeaderCutOff(c Cluster, meanwhile func(ctx context.Context) error) Outage {
 	var pid int
-	return leaderLost(c, "rabbitmq-leader-cut-off", "was cut off", meanwhile,
+	return leaderLost(c, "rabbitmq-leader-cut-off", "was cut off", c.leaderWithPublisher, meanwhile,
 		func(ctx context.Context, leader infra.Node) (string, error) {
 			pid = leader.PID()
 			if err := c.CutOff(ctx, leader); err != nil {
@@ -200,13 +212,13 @@ func (c Cluster) replaced(ctx context.Context, old infra.Node) (proof string, er
 	})
 }
 
-func leaderLost(c Cluster, title, what string, meanwhile func(context.Context) error,
+func leaderLost(c Cluster, title, what string, choose func(context.Context) (infra.Node, error), meanwhile func(context.Context) error,
 	inject func(context.Context, infra.Node) (proof string, err error), repair func(context.Context, infra.Node) error,
 ) Outage {
 	var leader infra.Node
 	return Outage{
 		Title: title, Target: "RabbitMQ leader of " + c.Queue, Cleanup: c.restore,
-		Prepare: func(ctx context.Context) (err error) { leader, err = c.leader(ctx); return err },
+		Prepare: func(ctx context.Context) (err error) { leader, err = choose(ctx); return err },
 		Inject: func(ctx context.Context) (Witness, error) {
 			pid := leader.PID()
 			proof, err := inject(ctx, leader)

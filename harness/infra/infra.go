@@ -110,6 +110,8 @@ type RabbitMQ interface {
 	Queues(ctx context.Context, vhost string) ([]Queue, error)
 	// Leader is the node that leads a quorum queue.
 	Leader(ctx context.Context, vhost, queue string) (Node, error)
+	// Publishers are the nodes that have a member of a quorum queue, and an open channel that has published to it.
+	Publishers(ctx context.Context, vhost, queue string) ([]Node, error)
 	// MoveLeader makes node to the leader of a quorum queue, and waits for that. Consumers and
 	// publishers keep their connections.
 	MoveLeader(ctx context.Context, vhost, queue string, to Node) error

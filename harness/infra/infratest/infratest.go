@@ -65,6 +65,7 @@ func (s *suite) servers(t *testing.T) {
 				step{"keeps a confirmed message when the leader gets SIGKILL", s.leaderKilled},
 				step{"goes on when the leader is paused", s.leaderPaused},
 				step{"its leader moves on request", s.leaderMoved},
+				step{"names the nodes of a queue's publishers", s.publishersNamed},
 				step{"cancels consumers and keeps the queue", s.consumersCancelled},
 				step{"closes the channel of a consumer that does not ack", s.consumersTimedOut},
 				step{"blocks publishers while a node has an alarm", s.alarmed},

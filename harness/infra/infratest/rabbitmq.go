@@ -38,6 +38,36 @@ func (s *suite) leaderMoved(t *testing.T) {
 	require.Contains(t, bodies, "after the move")
 }
 
+func (s *suite) publishersNamed(t *testing.T) {
+	broker := s.stack.RabbitMQ()
+	urls := broker.URLs(s.vhost)
+	for i, node := range broker.Nodes() {
+		t.Run(node.Name(), func(t *testing.T) {
+			open := func(offset int) *publisher {
+				p, err := openPublisher(urls[(i+offset)%len(urls)])
+				require.NoError(t, err)
+				t.Cleanup(p.close)
+				return p
+			}
+			require.NoError(t, open(0).publish(t.Context(), "through "+node.Name()))
+			_, err := open(1).channel.Consume(queueName, "", true, false, false, false, nil)
+			require.NoError(t, err)
+			open(2) // a channel that has not published
+
+			// The channels of earlier steps may still be closing.
+			awaitSuccess(t, "the node of the only publisher", func(ctx context.Context) error {
+				nodes, err := broker.Publishers(ctx, s.vhost, queueName)
+				if err == nil && (len(nodes) != 1 || nodes[0] != node) {
+					err = fmt.Errorf("got %d nodes, or another than %s", len(nodes), node.Name())
+				}
+				return err
+			})
+		})
+	}
+	_, err := take(urls[0])
+	require.NoError(t, err)
+}
+
 func (s *suite) consumersCancelled(t *testing.T) {
 	leader := s.leader(t)
 	conn, err := amqp.DialConfig(s.otherURL(leader), amqp.Config{Dial: amqp.DefaultDial(5 * time.Second)})
