@@ -22,6 +22,7 @@ type Mail struct {
 	Campaign    string
 	Ops         []*evidence.Op
 	Attempts    []*evidence.Attempt // by first byte
+	Abandoned   []*evidence.Attempt // envelopes whose replies nobody has read; they are not among Attempts
 	Transitions []Transition        // of its rows, in commit order
 	Rows        []*evidence.MailState
 	Outbox      []*evidence.OutboxLeft

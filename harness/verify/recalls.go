@@ -63,16 +63,15 @@ func stoppedSender(processes *processLog, names []string, from, to int64) string
 // that was slow reads such an envelope late, perhaps after the email was sent elsewhere, and nobody reads its replies.
 func dropAbandonedEnvelopes(e *Evidence) {
 	before := emailsBeforeLastEnvelopes(e.Attempts)
-	abandoned := map[*evidence.Attempt]bool{}
 	for _, m := range e.Mails.All {
 		for _, a := range m.Attempts {
 			if holder := before[a]; holder != nil && isAbandoned(e, m, a, holder) {
-				abandoned[a] = true
+				m.Abandoned = append(m.Abandoned, a)
 			}
 		}
 	}
 	for _, m := range e.Mails.All {
-		m.Attempts = slices.DeleteFunc(m.Attempts, func(a *evidence.Attempt) bool { return abandoned[a] })
+		m.Attempts = slices.DeleteFunc(m.Attempts, func(a *evidence.Attempt) bool { return slices.Contains(m.Abandoned, a) })
 	}
 }
 

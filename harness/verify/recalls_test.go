@@ -9,6 +9,7 @@ import (
 
 	"mailproof/harness/evidence"
 	"mailproof/harness/verify"
+	"mailproof/harness/verify/scenariocheck"
 )
 
 // onlyEnvelope is an attempt whose sender has hung up without a body.
@@ -73,6 +74,42 @@ func TestNobodyHasReadTheReplyToAnAbandonedEnvelope(t *testing.T) {
 			follower.claimed(worker).try().sent()
 			res := w.rest().evaluate()
 			require.Empty(t, foundBy(res), explain(res))
+		})
+	}
+}
+
+// A greylisting server defers only the first envelope, also if nobody reads that reply.
+func TestAnAbandonedEnvelopeUsesUpADeferral(t *testing.T) {
+	t.Parallel()
+	greylisted := refuse("451 4.7.1 greylisted")
+	for name, c := range map[string]struct {
+		envelope func(*evidence.Attempt)
+		retries  bool
+		passes   bool
+	}{
+		"deferred, and sent at once":        {greylisted, false, true},
+		"deferred, and sent by a retry":     {greylisted, true, false},
+		"not deferred, and sent at once":    {onlyEnvelope, false, false},
+		"not deferred, and sent by a retry": {onlyEnvelope, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld("at-least-once", "plain")
+			holder := w.mail("holder").confirmed().claimed(worker)
+			follower := w.mail("greylisted1").confirmed().claimed(worker)
+			holder.try(refuseAfterDot("452 4.3.1 later"))
+			follower.try(c.envelope, behind(holder)).spared(time.Microsecond)
+			holder.failed()
+			if c.retries {
+				follower.after(time.Second).claimed(worker).try(greylisted).failed()
+			}
+			follower.after(simDelays[0]).claimed(worker).try().sent()
+
+			checks := scenariocheck.All()
+			check := checks[slices.IndexFunc(checks, func(c verify.Check) bool { return c.Name == scenariocheck.StillTried })]
+			h := w.rest().history()
+			found := check.Evaluate(verify.NewEvidence(h, verify.ColumnsOf(h)), &verify.Figures{}).Findings
+			isBlamed := slices.ContainsFunc(found, func(f verify.Finding) bool { return f.Key == follower.key })
+			require.Equal(t, c.passes, !isBlamed, "%+v", found)
 		})
 	}
 }

@@ -95,6 +95,9 @@ func checkResponses(e *verify.Evidence, r *verify.Report, permanent bool) (refus
 // checkResponse compares one email with what it must be, and returns how often it was claimed.
 func checkResponse(e *verify.Evidence, r *verify.Report, m *verify.Mail, f responses.Response) (claimed int) {
 	seen, claims := f.Attempts(e.Meta.MaxAttempts)
+	unread := unreadDeferrals(m, f)
+	seen -= unread
+	claims -= unread
 	differs := func(behind bool, format string, args ...any) {
 		text := f.Name + ": " + fmt.Sprintf(format, args...)
 		if len(m.Attempts) <= seen && outlastedFaults(e.History, m) {
@@ -128,6 +131,14 @@ func checkResponse(e *verify.Evidence, r *verify.Report, m *verify.Mail, f respo
 		differs(m.DeadLetters <= 1, "%d dead letters, alerted: %t", m.DeadLetters, m.Alerted("dead"))
 	}
 	return claimed
+}
+
+// unreadDeferrals counts how many of a limited number of deferrals the server has spent on abandoned envelopes.
+func unreadDeferrals(m *verify.Mail, f responses.Response) (n int) {
+	for _, a := range m.Abandoned {
+		n += btoi(strings.HasSuffix(a.Reply, f.Name))
+	}
+	return min(n, f.Times)
 }
 
 // untilDeadLetter is the time from the end of an email's only attempt (the claim, where no
