@@ -30,6 +30,8 @@ func TestMain(m *testing.M) {
 		os.Exit(exitCode(busyOwner()))
 	case "segment":
 		os.Exit(exitCode(makeSegment()))
+	case "vfork":
+		os.Exit(exitCode(stayInVfork()))
 	}
 }
 

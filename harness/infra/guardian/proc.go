@@ -122,7 +122,7 @@ func (t table) isOrphan(members map[Identity]bool, s procfs.ProcStat) bool {
 // killTree stops the tree first: a child that is forked during the kill, and starts its own session,
 // could not be told from a stranger.
 func killTree(root Identity) error {
-	_ = signalTree(root, syscall.SIGSTOP, freezing) // a parent inside vfork cannot stop, nor fork again
+	_ = signalTree(root, syscall.SIGSTOP, freezing) // one that waits for a disk cannot stop, nor fork
 	return signalTree(root, syscall.SIGKILL, bound)
 }
 
@@ -146,12 +146,23 @@ func signalTree(root Identity, sig syscall.Signal, limit time.Duration) error {
 		// Parents first: a server that is gone or stopped starts no more children.
 		slices.SortFunc(left, func(a, b Identity) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.PID, b.PID)) })
 		for _, id := range left {
+			if sig == syscall.SIGSTOP && mayHoldUpParent(all[id.PID], left) {
+				continue
+			}
 			if !sent[id] || sig == syscall.SIGKILL {
 				sent[id] = true
 				_ = syscall.Kill(id.PID, sig) // ESRCH: gone since the look
 			}
 		}
 	}
+}
+
+// forkedWithoutExec is the kernel's PF_FORKNOEXEC.
+const forkedWithoutExec = 0x40
+
+// mayHoldUpParent reports a child that must not stop before its parent has. A parent inside vfork stops only after the child's exec.
+func mayHoldUpParent(child procfs.ProcStat, running []Identity) bool {
+	return child.Flags&forkedWithoutExec != 0 && slices.ContainsFunc(running, func(id Identity) bool { return id.PID == child.PPID })
 }
 
 // hasTaken reports the effect of a signal on a process that exists.
